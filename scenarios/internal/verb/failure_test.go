@@ -109,7 +109,7 @@ func madeUp(f spec.Field, of spec.Type) any {
 // brokenSetup has a cluster of one broker that hangs up on everybody, and that nothing can be done to.
 type brokenSetup struct {
 	fakecluster.Setup
-	address string
+	cluster brokenCluster
 }
 
 func newBrokenSetup(t *testing.T) brokenSetup {
@@ -131,20 +131,21 @@ func newBrokenSetup(t *testing.T) brokenSetup {
 		_ = listener.Close()
 		serving.Wait()
 	})
-	return brokenSetup{address: listener.Addr().String()}
+	address := listener.Addr().String()
+	return brokenSetup{cluster: brokenCluster{address: address, admin: address}}
 }
 
 func (s brokenSetup) New(context.Context, setups.Options) (setups.Cluster, error) {
-	return brokenCluster(s.address), nil
+	return s.cluster, nil
 }
 
-type brokenCluster string
+type brokenCluster struct{ address, admin string }
 
 var errBroken = errors.New("the cluster is broken")
 
 func (c brokenCluster) Brokers() []setups.Broker {
-	at := string(c)
-	return []setups.Broker{{Name: "b1", Kafka: at, Admin: at, Raft: at, Metrics: at, Running: true}}
+	at := c.address
+	return []setups.Broker{{Name: "b1", Kafka: at, Admin: c.admin, Raft: at, Metrics: at, Running: true}}
 }
 
 func (brokenCluster) Binary() (string, string)                            { return "broken", "broken" }
@@ -244,6 +245,8 @@ func stubDone(t *testing.T, name string) map[string]any {
 
 func TestEveryOutcomeFailsTheRunUnlessItIsRead(t *testing.T) {
 	setup := newBrokenSetup(t)
+	// At the end of each run the engine asks for offline partitions. It would retry a broken admin API for seconds.
+	setup.cluster.admin = ""
 	stubDone(t, "message.compare") // The engine ends a run of message.produce with it.
 	for _, name := range (verb.Registry{}).Names() {
 		v, _ := verb.Lookup(name)

@@ -170,10 +170,10 @@ func (r *costRun) changeNodes() {
 	r.do(&ReportLevels{ID: 7, Epoch: r.epoch(7), Levels: Levels{Lowest: Level2, Highest: LevelNewest}})
 	r.do(&SetUnreachable{ID: 7, Epoch: r.epoch(7), IsUnreachable: true})
 	r.do(&SetLease{ID: 7, Lease: time.Minute})
+	r.do(&ReplaceNode{Old: 6, New: 7})
 	r.do(&Serve{Nodes: []model.NodeID{7}})
 	r.do(&PursueGoal{ID: 7, From: GoalServe})
 	r.do(&SetNodeState{ID: 6, State: NodeCordoned})
-	r.do(&ReplaceNode{Old: 6, New: 7})
 	r.do(&Decommission{Nodes: []model.NodeID{7}})
 	r.do(&RemoveNode{ID: 7})
 }

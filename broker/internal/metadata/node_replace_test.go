@@ -8,9 +8,14 @@ import (
 )
 
 func TestReplacementIsRememberedUntilADecommissionEndsIt(t *testing.T) {
-	nodes := []NewNode{{ID: 1}, {ID: 2}, {ID: 3}}
+	joining := func(level Level) *Image {
+		im := formed(t, level, NewNode{ID: 1}, NewNode{ID: 2})
+		added := &NodeChanged{Node: &Node{ID: 3, State: NodeJoining}}
+		im, _ = im.Apply(Batch{Base: im.Revision, Records: []Record{added}})
+		return im
+	}
 	replace := &ReplaceNode{Old: 1, New: 3}
-	if _, err := Decide(formed(t, Level2, nodes...), replace, Env{}); !refusal.Is(err, refusal.LevelTooLow) {
+	if _, err := Decide(joining(Level2), replace, Env{}); !refusal.Is(err, refusal.LevelTooLow) {
 		t.Errorf("at level 2: %v", err)
 	}
 	after := func(im *Image, cmd Command) *Image {
@@ -22,7 +27,7 @@ func TestReplacementIsRememberedUntilADecommissionEndsIt(t *testing.T) {
 		im, _ = im.Apply(Batch{Base: im.Revision, Records: d.Records})
 		return im
 	}
-	pending := after(after(formed(t, Level3, nodes...), replace), replace)
+	pending := after(after(joining(Level3), replace), replace)
 	if n := pending.Successor(1); n == nil || n.ID != 3 || !pending.Nodes[1].Stays() {
 		t.Fatalf("the successor is %+v, the old node %+v", n, pending.Nodes[1])
 	}
@@ -47,6 +52,28 @@ func TestReplacementIsRememberedUntilADecommissionEndsIt(t *testing.T) {
 		isFenced := im.PlacementRevision != pending.PlacementRevision
 		if im.Successor(1) != nil || im.Nodes[1].Stays() != c.stays || !isFenced {
 			t.Errorf("%s: successor %+v, old node %+v, fenced %t", name, im.Successor(1), im.Nodes[1], isFenced)
+		}
+	}
+}
+
+func TestOnlyANewNodeReplacesAnother(t *testing.T) {
+	for _, state := range []NodeState{NodeJoining, NodeActive, NodeCordoned, NodeDraining} {
+		for _, isRepeated := range []bool{false, true} {
+			for _, oldGoal := range []NodeGoal{"", GoalLeave} {
+				im := Empty()
+				im.Cluster, im.Level = "c", LevelNewest
+				im.Nodes[1] = &Node{ID: 1, State: NodeActive, Goal: oldGoal}
+				im.Nodes[2] = &Node{ID: 2, State: state}
+				if isRepeated {
+					im.Nodes[2].Replaces = 1
+				}
+				isDone := oldGoal == GoalLeave && state == NodeActive
+				_, err := Decide(im, &ReplaceNode{Old: 1, New: 2}, Env{})
+				if isFine := state == NodeJoining || isRepeated || isDone; isFine != (err == nil) {
+					t.Errorf("a successor that is %s (repeated: %v) for a node with the goal %q: %v",
+						state, isRepeated, oldGoal, err)
+				}
+			}
 		}
 	}
 }

@@ -92,7 +92,9 @@ type Topic struct {
 	// replication_factor.
 	OfflinePartitions         int32 `protobuf:"varint,8,opt,name=offline_partitions,json=offlinePartitions,proto3" json:"offline_partitions,omitempty"`
 	UnderReplicatedPartitions int32 `protobuf:"varint,9,opt,name=under_replicated_partitions,json=underReplicatedPartitions,proto3" json:"under_replicated_partitions,omitempty"`
-	MinInsyncReplicas         int32 `protobuf:"varint,10,opt,name=min_insync_replicas,json=minInsyncReplicas,proto3" json:"min_insync_replicas,omitempty"`
+	// min_insync_replicas is the value in force: the lowest of its partitions. It is 0, and
+	// config and inherited are left out, for a caller without describe-configs on the topic.
+	MinInsyncReplicas int32 `protobuf:"varint,10,opt,name=min_insync_replicas,json=minInsyncReplicas,proto3" json:"min_insync_replicas,omitempty"`
 	// config has the explicit settings only.
 	Config    map[string]string      `protobuf:"bytes,11,rep,name=config,proto3" json:"config,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	CreatedAt *timestamppb.Timestamp `protobuf:"bytes,12,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
@@ -996,9 +998,11 @@ type Partition struct {
 	// offline_reason says what a partition without a leader waits for, and what helps.
 	OfflineReason string `protobuf:"bytes,12,opt,name=offline_reason,json=offlineReason,proto3" json:"offline_reason,omitempty"`
 	// stored is absent unless the topic is tiered. bytes then counts only the local log.
-	Stored        *StoredLog `protobuf:"bytes,13,opt,name=stored,proto3,oneof" json:"stored,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Stored *StoredLog `protobuf:"bytes,13,opt,name=stored,proto3,oneof" json:"stored,omitempty"`
+	// min_insync_replicas is the topic's setting, or the number of replicas if that is lower.
+	MinInsyncReplicas int32 `protobuf:"varint,14,opt,name=min_insync_replicas,json=minInsyncReplicas,proto3" json:"min_insync_replicas,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *Partition) Reset() {
@@ -1120,6 +1124,13 @@ func (x *Partition) GetStored() *StoredLog {
 		return x.Stored
 	}
 	return nil
+}
+
+func (x *Partition) GetMinInsyncReplicas() int32 {
+	if x != nil {
+		return x.MinInsyncReplicas
+	}
+	return 0
 }
 
 // StoredLog is how a tiered partition lies in the remote store and on its leader's disk.
@@ -3286,7 +3297,7 @@ const file_admin_adminv1_topics_proto_rawDesc = "" +
 	"\x10accept_data_loss\x18\x04 \x01(\bR\x0eacceptDataLoss\"b\n" +
 	"\x14PromoteTopicResponse\x121\n" +
 	"\astandby\x18\x01 \x01(\v2\x17.ister.admin.v1.StandbyR\astandby\x12\x17\n" +
-	"\adry_run\x18\x02 \x01(\bR\x06dryRun\"\xdd\x03\n" +
+	"\adry_run\x18\x02 \x01(\bR\x06dryRun\"\x8d\x04\n" +
 	"\tPartition\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x05R\x05index\x12\x16\n" +
 	"\x06leader\x18\x02 \x01(\x05R\x06leader\x12!\n" +
@@ -3301,7 +3312,8 @@ const file_admin_adminv1_topics_proto_rawDesc = "" +
 	" \x01(\v2\x1b.google.protobuf.Int64ValueR\flogEndOffset\x121\n" +
 	"\x05bytes\x18\v \x01(\v2\x1b.google.protobuf.Int64ValueR\x05bytes\x12%\n" +
 	"\x0eoffline_reason\x18\f \x01(\tR\rofflineReason\x126\n" +
-	"\x06stored\x18\r \x01(\v2\x19.ister.admin.v1.StoredLogH\x00R\x06stored\x88\x01\x01B\t\n" +
+	"\x06stored\x18\r \x01(\v2\x19.ister.admin.v1.StoredLogH\x00R\x06stored\x88\x01\x01\x12.\n" +
+	"\x13min_insync_replicas\x18\x0e \x01(\x05R\x11minInsyncReplicasB\t\n" +
 	"\a_stored\"\xf0\x01\n" +
 	"\tStoredLog\x12!\n" +
 	"\fstart_offset\x18\x01 \x01(\x03R\vstartOffset\x12\x1d\n" +

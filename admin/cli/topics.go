@@ -107,6 +107,10 @@ func printCreated(w io.Writer, r *adminv1.CreateTopicResponse, followsOtherClust
 	if have := replicasOf(t); have < int(t.GetReplicationFactor()) {
 		fmt.Fprintf(w, "It has %s for now; more are added when the cluster grows.\n", plural(have, "replica", "replicas"))
 	}
+	isBelowMinISR := func(p *adminv1.Partition) bool { return len(p.GetIsr()) < int(p.GetMinInsyncReplicas()) }
+	if slices.ContainsFunc(t.GetPartitions(), isBelowMinISR) {
+		fmt.Fprintln(w, "Too few of its brokers are up, so it refuses writes with acks=all: see ister admin cluster health")
+	}
 	if followsOtherCluster && !r.GetDryRun() {
 		fmt.Fprintf(w, "The source was not asked yet. To see whether it answers: ister admin topics standby %s\n", t.GetName())
 		fmt.Fprintln(w, "That also says whether the records need schemas that have to be imported.")
@@ -137,12 +141,25 @@ func (c *call) existingTopic(asked *adminv1.CreateTopicRequest, exists error) (o
 	}, nil
 }
 
-// replicasOf is the number of replicas that a topic's first partition has.
+// replicasOf is the fewest replicas that a partition of a topic has, up to the replication factor.
 func replicasOf(t *adminv1.Topic) int {
-	if len(t.GetPartitions()) == 0 {
-		return int(t.GetReplicationFactor())
+	fewest := int(t.GetReplicationFactor())
+	for _, p := range t.GetPartitions() {
+		fewest = min(fewest, len(p.GetReplicas())-len(p.GetAdding()))
 	}
-	return len(t.GetPartitions()[0].GetReplicas())
+	return fewest
+}
+
+// replicationOf is the replication factor and the min ISR that are in force.
+func replicationOf(t *adminv1.Topic) string {
+	factor := fmt.Sprint(t.GetReplicationFactor())
+	if have := replicasOf(t); have < int(t.GetReplicationFactor()) {
+		factor = fmt.Sprintf("%d (%s wanted)", have, factor)
+	}
+	if t.GetMinInsyncReplicas() == 0 {
+		return factor + "; its settings are shown only with the right describe-configs"
+	}
+	return fmt.Sprintf("%s, min.insync.replicas %d", factor, t.GetMinInsyncReplicas())
 }
 
 func (a *app) topicsListCommand() *cobra.Command {
@@ -205,7 +222,7 @@ func printTopic(w io.Writer, topic *adminv1.Topic) {
 	f.add("Kafka Name", topic.GetKafkaName())
 	f.add("Topic ID", topic.GetTopicId())
 	f.add("Dispatch", dispatchWord(topic.GetDispatch()))
-	f.add("Replication", fmt.Sprintf("%d, min.insync.replicas %d", topic.GetReplicationFactor(), topic.GetMinInsyncReplicas()))
+	f.add("Replication", replicationOf(topic))
 	f.add("Created", moment(topic.GetCreatedAt()))
 	f.add("Health", topicHealth(topic))
 	if topic.GetFollows() != nil {

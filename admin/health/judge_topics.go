@@ -1,6 +1,7 @@
 package health
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -46,9 +47,10 @@ func (j *judge) topic(t *adminv1.Topic) {
 			return !slices.Contains(p.GetIsr(), id) && !slices.Contains(p.GetAdding(), id)
 		})
 	}
-	below := func(p *adminv1.Partition) bool {
-		return !offline(p) && len(p.GetIsr()) < min(int(t.GetMinInsyncReplicas()), len(p.GetReplicas())-len(p.GetAdding()))
+	minISR := func(p *adminv1.Partition) int {
+		return min(int(cmp.Or(p.GetMinInsyncReplicas(), t.GetMinInsyncReplicas())), len(p.GetReplicas())-len(p.GetAdding()))
 	}
+	below := func(p *adminv1.Partition) bool { return !offline(p) && len(p.GetIsr()) < minISR(p) }
 	undersized := func(p *adminv1.Partition) bool { return len(p.GetReplicas()) < wanted }
 	staying := xslices.Filter(j.facts.Brokers, func(b *adminv1.Broker) bool { return !j.leaves(b.GetBrokerId()) })
 	isActive := func(b *adminv1.Broker) bool { return b.GetState() == adminv1.Node_ACTIVE }
@@ -62,7 +64,8 @@ func (j *judge) topic(t *adminv1.Topic) {
 		down, steps = j.missing(t, offline), j.offlineAdvice(t, offline)
 	case slices.ContainsFunc(t.GetPartitions(), below):
 		f.Code, f.Severity, f.alike = "PARTITIONS_BELOW_MIN_ISR", Error, "refuse writes with acks=all, since their ISR is below min.insync.replicas"
-		f.Message = fmt.Sprintf("%d of %d partitions of %s refuse writes with acks=all: their ISR is below min.insync.replicas=%d%s", number(t, below), total, name, t.GetMinInsyncReplicas(), which(t, below))
+		first, _ := xslices.Find(t.GetPartitions(), below)
+		f.Message = fmt.Sprintf("%d of %d partitions of %s refuse writes with acks=all: their ISR is below min.insync.replicas=%d%s", number(t, below), total, name, minISR(first), which(t, below))
 		down = j.missing(t, below)
 		steps = j.orHomes(t, advice.Do(advice.StartBroker, "start the brokers that hold the other replicas"))
 	case t.GetConfig()["restore.in.progress"] == "true":

@@ -211,7 +211,7 @@ type seen struct {
 func topic(t *metadata.Topic, reports seen, withPartitions bool) *adminv1.Topic {
 	out := &adminv1.Topic{
 		Name: t.Name.String(), KafkaName: t.Name.Kafka(), TopicId: t.ID.String(), Dispatch: dispatches[t.Dispatch],
-		ReplicationFactor: int32(t.DesiredReplicas), PartitionCount: int32(len(t.Partitions)), MinInsyncReplicas: int32(t.MinISR()),
+		ReplicationFactor: int32(t.DesiredReplicas), PartitionCount: int32(len(t.Partitions)), MinInsyncReplicas: int32(t.MinISRInForce()),
 		Config: t.ListedConfig(), CreatedAt: timestamp(t.CreatedAt), Follows: source(t.Follows),
 	}
 	if inherited := t.InheritedConfig(); len(inherited) > 0 {
@@ -232,7 +232,7 @@ func topic(t *metadata.Topic, reports seen, withPartitions bool) *adminv1.Topic 
 			leaders = append(leaders, p.Leader)
 		}
 		if withPartitions {
-			out.Partitions = append(out.Partitions, partition(p, reports))
+			out.Partitions = append(out.Partitions, partition(t, p, reports))
 		}
 	}
 	out.Leaders = ids(model.SortNodes(leaders))
@@ -261,10 +261,11 @@ func (c *counts) add(t *metadata.Topic) {
 	}
 }
 
-func partition(p *metadata.Partition, reports seen) *adminv1.Partition {
+func partition(t *metadata.Topic, p *metadata.Partition, reports seen) *adminv1.Partition {
 	out := &adminv1.Partition{
 		Index: p.ID.Index, Leader: int32(p.Leader), LeaderEpoch: int32(p.LeaderEpoch), Replicas: ids(p.Replicas), Isr: ids(p.ISR),
 		Adding: ids(p.Adding), Removing: ids(p.Removing), OperationId: uint64(p.Operation), Retiring: ids(p.Retiring),
+		MinInsyncReplicas: int32(t.MinISROf(p)),
 	}
 	if r, ok := reports.progress[p.ID][p.Leader]; ok {
 		out.LogEndOffset = wrapperspb.Int64(int64(r.LogEnd))

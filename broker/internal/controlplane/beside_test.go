@@ -114,7 +114,10 @@ var automaticActions = map[string]func(*scene){
 	},
 	"healing": func(s *scene) {
 		s.setState(metadata.NodeCordoned, s.a, s.b, s.to)
-		topic(s.t, s.controller, "t")
+		s.propose(&metadata.CreateTopic{
+			Name:   model.TopicName{Namespace: model.DefaultNamespace, Topic: "t"},
+			Config: map[string]string{metadata.KeyMinISR: "1"},
+		})
 		s.setState(metadata.NodeActive, s.a, s.b, s.to)
 		s.awaitCopy("t")
 	},

@@ -12,7 +12,7 @@ func init() {
 	registerResult(&BeginAgainResult{}, "begin_again")
 }
 
-// BeginAgain gives partitions whose replicas are all down one empty replica, in a new LossEpoch. A person asks for it,
+// BeginAgain gives partitions whose replicas are all down an empty log, in a new LossEpoch. A person asks for it,
 // since all their records are lost. The old replicas are not Retiring, so a node that returns does not delete its own.
 // Result: BeginAgainResult.
 type BeginAgain struct {

@@ -50,8 +50,8 @@ func TestOnlyPartitionsWithoutAReplicaBeginAgain(t *testing.T) {
 	after, _ := im.Apply(Batch{Base: im.Revision, Records: d.Records})
 	for i, id := range ids[:2] {
 		p := after.Partition(id)
-		isAlone := slices.Equal(p.Replicas, want[i:i+1]) && len(p.Target)+len(p.Retiring) == 0
-		if !isAlone || p.LeaderEpoch != 5 || p.LossEpoch != 5 || p.LogStart != 7 {
+		isNew := sameNodes(p.Replicas, want[:2]) && slices.Equal(p.ISR, want[i:i+1]) && len(p.Target)+len(p.Retiring) == 0
+		if !isNew || p.LeaderEpoch != 5 || p.LossEpoch != 5 || p.LogStart != 7 {
 			t.Errorf("partition %d is %+v", i, p)
 		}
 	}

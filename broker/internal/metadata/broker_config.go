@@ -79,6 +79,9 @@ func (c *ConfigureBrokers) decide(im *Image, _ Env) (Decision, error) {
 	if err := im.checkDefaultSessions(after); err != nil {
 		return Decision{}, err
 	}
+	if err := im.judgeRaisedDefaultMinISR(after); err != nil {
+		return Decision{}, err
+	}
 	tidied, err := im.tidiedForMinISR(after)
 	if err != nil {
 		return Decision{}, err

@@ -130,7 +130,7 @@ var ConfigKeys = withBrokerNames([]ConfigKey{
 	{Name: KeyMinCompactionLag, Type: ConfigLong, Default: "0", Min: 0, Max: math.MaxInt64,
 		Doc: "Milliseconds that a record stays in a compacted log, whatever follows it."},
 	{Name: KeyMinISR, Type: ConfigInt, Default: "2", NonReliable: "1", Min: 1, Max: math.MaxInt32,
-		Doc: "In-sync replicas needed to commit; lowered to the replication factor where that is smaller."},
+		Doc: "In-sync replicas needed to commit; lowered to the replication factor, or to the number of brokers, where that is smaller."},
 	{Name: "preallocate", Type: ConfigBoolean, Default: "false", Values: []string{"true", "false"},
 		Doc: "No effect: the journal, which small appends are synced to, is preallocated for all topics."},
 	{Name: keyCopyLagBytes, Type: ConfigLong, Default: "-1", Min: -1, Max: math.MaxInt64, Since: Level3,

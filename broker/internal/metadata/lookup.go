@@ -164,5 +164,5 @@ func (im *Image) MinISR(p *Partition) int {
 	if t == nil {
 		return 1
 	}
-	return p.loweredMinISR(t.MinISR())
+	return t.MinISROf(p)
 }

@@ -131,6 +131,7 @@ func (c *AddNode) decide(im *Image, env Env) (Decision, error) {
 		Endpoints: n.Endpoints, Rack: n.Rack, Version: n.Version, Levels: n.Levels, Key: n.Key,
 	}
 	d.Records = append(d.Records, &NodeChanged{Node: node})
+	d.Records = append(d.Records, im.regrowInternal()...)
 	if c.Token == nil {
 		return d, nil
 	}

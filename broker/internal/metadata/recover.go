@@ -98,16 +98,30 @@ func (im *Image) CopyLost(p *Partition) bool {
 }
 
 // beginAgain is a partition whose copies are all lost, with an empty one on the survivor that holds the
-// fewest. Healing gives it the others.
+// fewest. It gets the followers that its min ISR needs, and healing gives it the others.
 func (im *Image) beginAgain(p *Partition) *Partition {
-	homes := im.staying()
-	home := slices.MinFunc(homes, func(a, b *Node) int {
-		return cmp.Or(cmp.Compare(unready(a), unready(b)), cmp.Compare(im.NodeLoad(a.ID).Replicas, im.NodeLoad(b.ID).Replicas), cmp.Compare(a.ID, b.ID))
-	})
+	byFit := func(a, b *Node) int {
+		ofA, ofB := im.NodeLoad(a.ID), im.NodeLoad(b.ID)
+		return cmp.Or(
+			cmp.Compare(unready(a), unready(b)),
+			cmp.Compare(ofA.Replicas, ofB.Replicas),
+			cmp.Compare(ofA.Leaders, ofB.Leaders),
+			cmp.Compare(a.ID, b.ID),
+		)
+	}
+	home := slices.MinFunc(im.staying(), byFit)
 	np := &Partition{
 		LogStart: p.LogStart,
 		ID:       p.ID, Replicas: []model.NodeID{home.ID}, ISR: []model.NodeID{home.ID},
 		LeaderEpoch: p.LeaderEpoch + 1, PartitionEpoch: p.PartitionEpoch + 1,
+	}
+	// The followers begin outside the ISR, since only the leader knows where the new log starts.
+	least := im.leastReplicas(im.Topics.Get(p.ID.Topic))
+	for _, n := range slices.SortedFunc(slices.Values(im.members()), byFit) {
+		isFree := n != home && !model.HasNode(p.Replicas, n.ID)
+		if isFree && len(np.Replicas) < least {
+			np.Replicas = append(np.Replicas, n.ID)
+		}
 	}
 	if !home.Fenced {
 		np.Leader = home.ID

@@ -20,9 +20,8 @@ func init() {
 type CreateTopic struct {
 	Name       model.TopicName `json:"name"`
 	Partitions int             `json:"partitions"` // 0: 1
-	// Replicas 0 means the dispatch default (3 or 1) lowered to the number of
-	// eligible nodes, with the default kept as DesiredReplicas; an explicit
-	// number above the eligible nodes is refused.
+	// Replicas 0 means the dispatch default (3 or 1), which is kept as DesiredReplicas. The partitions may begin with
+	// fewer: see Image.spread. An explicit number above the eligible nodes is refused.
 	Replicas int `json:"replicas"`
 	// DesiredReplicas, with Replicas 0, takes the place of the dispatch default.
 	DesiredReplicas int               `json:"desired_replicas,omitempty"`
@@ -191,9 +190,7 @@ func assignTopic(im *Image, c *CreateTopic, t *Topic, env Env) ([][]model.NodeID
 	case min(replicas, c.DesiredReplicas) < 0 || max(replicas, c.DesiredReplicas) > ReplicasMax:
 		return nil, refusal.New(refusal.InvalidReplicas, c.Name,
 			fmt.Sprintf("replication factor is %d, expected 1 to %d", replicas, ReplicasMax), "")
-	case len(eligible) == 0:
-		return nil, errNoPlacement(c.Name)
-	case replicas > len(eligible):
+	case len(eligible) > 0 && replicas > len(eligible):
 		return nil, refusal.New(refusal.InvalidReplicas, c.Name,
 			fmt.Sprintf("replication factor is %d, but only %d nodes are active and alive", replicas, len(eligible)),
 			"lower it, or add nodes")
@@ -210,25 +207,8 @@ func assignTopic(im *Image, c *CreateTopic, t *Topic, env Env) ([][]model.NodeID
 		if c.DesiredReplicas != 0 {
 			t.DesiredReplicas = c.DesiredReplicas
 		}
-		replicas = min(t.DesiredReplicas, len(eligible))
 	}
-	return home.Spread(im.homes(eligible, t, env), partitions, replicas), nil
-}
-
-// eligibleNodes may take new replicas. One whose successor is ready is left out: a partition on both would keep it from
-// leaving a small cluster.
-func (im *Image) eligibleNodes() []*Node {
-	replaced := map[model.NodeID]bool{}
-	for _, n := range im.Nodes {
-		if n.Replaces != model.NoNode && im.CanPlace(n.ID) {
-			replaced[n.Replaces] = true
-		}
-	}
-	return slices.DeleteFunc(im.ActiveNodes(), func(n *Node) bool { return n.Fenced || replaced[n.ID] })
-}
-
-func errNoPlacement(name model.TopicName) error {
-	return refusal.New(refusal.NoPlacement, name, "no active node is alive", "see `cluster members`")
+	return im.spread(t, partitions, eligible, env)
 }
 
 func assignAsGiven(im *Image, c *CreateTopic, t *Topic) ([][]model.NodeID, error) {

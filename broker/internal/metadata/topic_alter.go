@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/ister-mq/ister/broker/internal/model"
-	"github.com/ister-mq/ister/broker/internal/placement/home"
 	"github.com/ister-mq/ister/broker/internal/refusal"
 	"github.com/ister-mq/ister/internal/leaf/xslices"
 )
@@ -54,6 +53,9 @@ func (c *AlterTopic) decide(im *Image, _ Env) (Decision, error) {
 		changed.Config = im.withDefaultCleanup(changed.Config)
 	}
 	if err := judgeAltered(t, &changed); err != nil {
+		return Decision{}, err
+	}
+	if err := im.judgeRaisedMinISR(t, &changed); err != nil {
 		return Decision{}, err
 	}
 	if err := im.judgeTiering(t.Tiered(), changed.Config); err != nil {
@@ -195,10 +197,7 @@ func assignAdded(im *Image, c *AddPartitions, t *Topic, env Env) ([][]model.Node
 		return c.Assignment, judgeAssignment(im, t, c.Assignment)
 	}
 	eligible := im.apart(im.eligibleNodes(), t.Follows, t.DesiredReplicas)
-	if len(eligible) == 0 {
-		return nil, errNoPlacement(t.Name)
-	}
-	return home.Spread(im.homes(eligible, t, env), more, min(t.DesiredReplicas, len(eligible))), nil
+	return im.spread(t, more, eligible, env)
 }
 
 // TopicConfigured is all explicit settings of a topic.

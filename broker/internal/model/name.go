@@ -1,6 +1,8 @@
 package model
 
 import (
+	"slices"
+
 	"github.com/ister-mq/ister/internal/leaf/names"
 )
 
@@ -24,10 +26,11 @@ var TransactionsTopic = TopicName{Namespace: DefaultNamespace, Topic: "__transac
 // SchemasTopic holds the schema registry. Confluent's registry, which may run beside it, has "_schemas".
 var SchemasTopic = TopicName{Namespace: DefaultNamespace, Topic: "__ister_schemas"}
 
-// IsInternal reports a topic that the cluster writes for itself.
-func (n TopicName) IsInternal() bool {
-	return n == OffsetsTopic || n == TransactionsTopic || n == SchemasTopic
-}
+// InternalTopics are those that the cluster writes for itself.
+var InternalTopics = []TopicName{OffsetsTopic, TransactionsTopic, SchemasTopic}
+
+// IsInternal reports one of the InternalTopics.
+func (n TopicName) IsInternal() bool { return slices.Contains(InternalTopics, n) }
 
 // String prints the full name.
 func (n TopicName) String() string { return names.Topic(n).String() }

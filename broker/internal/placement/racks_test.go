@@ -151,8 +151,8 @@ func TestNewPartitionsAreSpread(t *testing.T) {
 		s := rackedStage(t, seed)
 		s.world.Image.Cluster, s.world.Image.Level = "c", metadata.LevelNewest
 		s.world.Image.Namespaces[name.Namespace] = &metadata.Namespace{Name: name.Namespace}
-		if len(s.world.Image.ActiveNodes()) == 0 {
-			continue
+		if len(s.world.Image.ActiveNodes()) < min(2, len(s.world.Image.Nodes)) {
+			continue // They are too few for min ISR.
 		}
 		for _, command := range []metadata.Command{
 			&metadata.CreateTopic{Name: name, Partitions: 4, DesiredReplicas: 1 + int(seed%5)},

@@ -51,8 +51,7 @@ func Resize(w World, topic model.TopicName, replicas int, options Options) (Plan
 	if t.Name.IsInternal() && replicas < min(t.DesiredReplicas, t.MinISR()) {
 		s.find(refusal.MinISRAtRisk, SeverityWarning, object,
 			"with one replica, the cluster's own records in this topic are lost with one disk",
-			fmt.Sprintf("when there are brokers for it again, run `topics set-replication %s %d --wait`",
-				topic, t.DesiredReplicas))
+			"do this only to shrink the cluster to one broker; the topic gets its replicas back when a broker is added")
 	}
 	if busy > 0 {
 		s.find(refusal.OperationConflict, SeverityError, object,

@@ -25,6 +25,7 @@ plant_tier_short_leader by_nodes -parts tier -kinds short-leader
 plant_tier_early_delete by_nodes -parts tier -kinds store-away
 plant_backup_drops_overflow by_nodes -histories -parts backups,limits
 plant_old_abort by_nodes -histories -parts transactions
+plant_one_copy by_nodes -histories -parts shortages
 plant_move_without_producers by_nodes -histories -parts tiering,moves,retries
 plant_isr_below_epoch_start by_story replication TestStories
 plant_switch_without_min_isr by_story operation TestStories

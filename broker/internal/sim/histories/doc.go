@@ -14,6 +14,7 @@
 // Invariants by name:
 //
 //	acked-kept          every required record and every topic is there
+//	two-copies          no record or commit is acknowledged with one copy, unless the topic or a cluster of one says so
 //	deleted-gone        no deleted record, key or topic returns, and the earliest offset never goes back
 //	only-written        nothing is read that nobody wrote there, that was aborted, or that a standby has to hold back
 //	written-once        a batch that is sent again keeps its offsets, and no log forgets an idempotent producer
@@ -65,6 +66,7 @@
 //	check.go         comparing records, positions and schemas with the model
 //	check_apis.go    comparing the other read APIs with the records
 //	check_transactions.go  what is known of each transaction, and whether it is whole
+//	check_copies.go  how many copies an acknowledgement needs
 //	check_health.go  what green health promises
 //	check_writes.go  what a cluster owes while faults last
 //	files.go         losing, cutting and flipping files

@@ -84,7 +84,13 @@ func (h *history) operate() {
 	h.roll(0)
 	h.drawFeatures()
 	h.beginTraffic()
-	h.furnish(h.newSite(pick(h, []int{1, 1, 2, 3, 3, 3, 3, 3, 4, 4, 4, 5, 6, 7}), h.has(tiering)))
+	first := h.newSite(pick(h, []int{1, 1, 2, 3, 3, 3, 3, 3, 4, 4, 4, 5, 6, 7}), h.has(tiering))
+	if h.has(shortages) && h.oneIn(2) {
+		h.duringShortage(first, func() { h.furnish(first) })
+	}
+	if len(first.topics) == 0 {
+		h.furnish(first)
+	}
 	count := stepCount
 	if h.setup.Long {
 		count = longStepCount

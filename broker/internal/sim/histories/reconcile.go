@@ -31,6 +31,7 @@ func (h *history) reconcile(s *site) {
 			s.retire(m)
 		}
 	}
+	s.noteSingleCopies(im)
 	for _, t := range s.topics {
 		if im.Topics.Get(t.id) != nil {
 			continue

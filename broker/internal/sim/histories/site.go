@@ -54,6 +54,7 @@ type site struct {
 	// openPurges are the prefixes that were being emptied when the metadata was lost or put back. Their objects stay.
 	openPurges []string
 	snapshot   *snapshot
+	single     singleCopies
 }
 
 // machine is a computer of a site.
@@ -76,6 +77,7 @@ func (h *history) newSite(brokers int, hasStore bool) *site {
 		store = h.stage.NewStore()
 	}
 	s := &site{name: h.newName("cluster-"), seeds: brokers, store: store, expected: map[string]func() *topic{}}
+	s.single.allowed = map[model.Partition]bool{}
 	s.Cluster = h.stage.NewCluster(s.name, brokers, 4<<10<<h.dice.IntN(3))
 	if h.has(racks) {
 		s.racks = []string{"a", "b", "c"}[:pick(h, []int{2, 3, 3, 3})]

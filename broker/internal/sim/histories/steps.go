@@ -44,12 +44,13 @@ const (
 	rebuilds     feature = "rebuilds"
 	unsynced     feature = "unsynced"
 	lagging      feature = "lagging"
+	shortages    feature = "shortages"
 )
 
 var allFeatures = []feature{
 	racks, tiering, compaction, deletion, transactions, schemas, acls, standbys, backups, scaling, moves, outages,
 	recoveries, snapshots, stores, settings, positions, upgrades, retries, members, shares, mqtt, limits,
-	damage, slowness, fullDisks, firewalls, floods, rebuilds, unsynced, lagging,
+	damage, slowness, fullDisks, firewalls, floods, rebuilds, unsynced, lagging, shortages,
 }
 
 // faultFeatures are those whose steps happen to a cluster, as opposed to what its operator does.

@@ -278,6 +278,9 @@ func (h *history) produce(p partition, b *batch, w *transactor) (int64, error) {
 		return 0, err
 	}
 	answer := response.Topics[0].Partitions[0]
+	if answer.ErrorCode == 0 {
+		h.checkTwoCopies(p.site, p.id())
+	}
 	return answer.BaseOffset, kerr.ErrorForCode(answer.ErrorCode)
 }
 
@@ -329,6 +332,7 @@ func (h *history) commit(p partition, group string) {
 	h.traffic.writing--
 	if err == nil && response.Topics[0].Partitions[0].ErrorCode == 0 {
 		p.log().positions[group] = offset
+		h.checkOffsetsHaveTwoCopies(p.site)
 	}
 }
 

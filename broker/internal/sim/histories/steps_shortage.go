@@ -1,6 +1,10 @@
 package histories
 
-import "github.com/ister-mq/ister/internal/leaf/xslices"
+import (
+	"slices"
+
+	"github.com/ister-mq/ister/internal/leaf/xslices"
+)
 
 // In a shortage only one broker is both active and up. The others are cordoned, drained or down.
 
@@ -27,16 +31,20 @@ func createInShortage(h *history, s *site) bool {
 func (h *history) duringShortage(s *site, work func()) {
 	left := pick(h, s.up())
 	others := xslices.Filter(s.up(), func(m *machine) bool { return m != left })
+	var down []*machine
 	var undo [][]string
 	for _, m := range others {
-		if h.oneIn(2) && s.keepsQuorum(m) {
-			h.stop(s, m, h.oneIn(2))
+		if h.oneIn(2) && s.keepsQuorum(append(slices.Clone(down), m)...) {
+			down = append(down, m)
 			continue
 		}
-		verbs := pick(h, [][2]string{{"cordon", "uncordon"}, {"unload", "activate"}})
+		verbs := pick(h, [][2]string{{"cordon", "uncordon"}, {"unload --wait", "activate"}})
 		if h.admin(s, line("brokers %s --broker-id %d", verbs[0], m.id)...).isDone() {
 			undo = append(undo, line("brokers %s --broker-id %d", verbs[1], m.id))
 		}
+	}
+	for _, m := range down { // Only now, since a drain would wait for them.
+		h.stop(s, m, h.oneIn(2))
 	}
 	h.waitFenced(s)
 	work()

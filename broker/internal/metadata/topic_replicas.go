@@ -66,10 +66,14 @@ func (im *Image) spread(t *Topic, partitions int, eligible []*Node, env Env) ([]
 func (im *Image) errTooFewActive(name model.TopicName, least, active int) error {
 	members := im.members()
 	idle, _ := xslices.Find(members, func(n *Node) bool { return n.State != NodeActive })
+	advice := fmt.Sprintf("run `brokers activate --broker-id %d`, or add a broker", idle.ID)
+	if im.LiveUnload(idle.ID) != nil {
+		advice = fmt.Sprintf("add a broker, or activate broker %d once its drain has ended", idle.ID)
+	}
 	return refusal.New(refusal.NoPlacement, name,
 		fmt.Sprintf("min.insync.replicas needs %d replicas, and only %d of the %d brokers can take one: broker %d is %s",
 			least, active, len(members), idle.ID, idle.State),
-		fmt.Sprintf("run `brokers activate --broker-id %d`, or add a broker", idle.ID))
+		advice)
 }
 
 // judgeRaisedMinISR refuses a higher min ISR that would not be in force, because a partition still lacks replicas for

@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/ister-mq/ister/admin/adminv1"
@@ -79,7 +80,9 @@ func everyKindOfQuota() (out []kadm.AlterClientQuotaEntry) {
 
 func (c *testCluster) createACLs(creations ...kmsg.CreateACLsRequestCreation) {
 	c.t.Helper()
-	created, err := (&kmsg.CreateACLsRequest{Creations: creations}).RequestWith(c.context(), c.client())
+	// Under this client id a broker takes all that earlier releases have stored.
+	asRestore := c.client(kgo.ClientID("__ister_restore"))
+	created, err := (&kmsg.CreateACLsRequest{Creations: creations}).RequestWith(c.context(), asRestore)
 	c.mustNot(err)
 	for _, r := range created.Results {
 		c.mustNot(kerr.ErrorForCode(r.ErrorCode))

@@ -36,6 +36,21 @@ Made by ` + "`go test ./broker -run TestPermissionsPage -rewrite-permissions`" +
 cluster, of which ` + "`cluster.node`, `cluster.controller`, `cluster.placement` and `cluster.access`" + ` are parts. ` + "`ister admin access explain USER ACTION RESOURCE`" + `
 says which ACL decides.
 
+## The same on every port
+
+The admin API, and with it the CLI, the console and MCP, hides what Kafka's API hides. So do the metrics on the admin
+port.
+
+| Without | Answers lack |
+|---|---|
+| describe topic | the topic in lists, groups, transactions, verifications and metrics; a group's lag in the admin API counts the other topics only |
+| describe group, or transactional-id | the group or the id in lists and metrics |
+| describe-configs | the settings of that topic or group, or of the brokers, and a topic's min ISR |
+| describe cluster.placement | the sizes and moves of a topic's partitions |
+
+Moves and findings say ` + "`(hidden)`" + ` for a topic, unless the caller may describe it, or may describe the placement and is
+not denied the topic. The audit says so for a request with names or settings that the caller may not see.
+
 ## Roles
 
 These roles always exist. Any other is created by its first ACL. An ACL for Role:NAME counts for the users that have the role.

@@ -198,10 +198,15 @@ func batchBytesOf(t target) int {
 // of its batch, and while later ones are written.
 func recordJudge(t target) func(*kgo.Record) error {
 	most, needsKey := batchBytesOf(t), strings.Contains(t.topic.GetConfig()["cleanup.policy"], "compact")
+	areSettingsHidden := !t.isKafkaOnly && t.topic.GetMinInsyncReplicas() == 0
 	return func(r *kgo.Record) error {
 		bytes := len(r.Key) + len(r.Value)
 		for _, h := range r.Headers {
 			bytes += len(h.Key) + len(h.Value)
+		}
+		if batchHeaderBytes+bytes > most && areSettingsHidden {
+			return fmt.Errorf("has %d bytes, and a batch may have %d unless describe-configs on the topic shows more: %w",
+				bytes, most, kerr.MessageTooLarge)
 		}
 		if batchHeaderBytes+bytes > most {
 			return fmt.Errorf("has %d bytes, and a batch may have %d: %w", bytes, most, kerr.MessageTooLarge)

@@ -146,8 +146,26 @@ func (s *State) isFor(rules, p Principal) bool {
 	return slices.Contains(u.Roles, rules.Name)
 }
 
-// Refusal says no for a decision that does not allow something.
-func (d Decision) Refusal(p Principal, a Action, r Resource) *refusal.Refusal {
+// Explain is Judge with the rights to the cluster that stand in for a right to a topic in Kafka's API: Create does so
+// always, and Delete unless an ACL denies the topic.
+func (s *State) Explain(p Principal, host string, a Action, r Resource) Decision {
+	d := s.Judge(p, host, a, r)
+	isStoodInFor := r.Type == Topic && (a == Create || a == Delete && d.Rule == nil)
+	if d.Allowed || !isStoodInFor {
+		return d
+	}
+	if whole := s.Judge(p, host, a, ClusterResource); whole.Allowed {
+		return whole
+	}
+	return d
+}
+
+// Refusal says no for a decision that does not allow something. The error is a *DeniedError.
+func (d Decision) Refusal(p Principal, a Action, r Resource) error {
+	return &DeniedError{Denial{Principal: p, Action: a, Resource: r, Rule: d.Rule}, d.refusal(p, a, r)}
+}
+
+func (d Decision) refusal(p Principal, a Action, r Resource) *refusal.Refusal {
 	what := fmt.Sprintf("%s may not %s %s", p, a, text.Show(r.String()))
 	if d.Rule != nil {
 		return refusal.New(refusal.NotAuthorized, r.String(), what+": a rule says "+d.Rule.String(), "ask an admin to remove that rule")

@@ -13,5 +13,6 @@
 // roles.go (the roles that exist always), state.go (all rows), authorize.go (the decision),
 // first_admin.go (when a new cluster switches authorization on),
 // scram.go and token.go (what logins are checked against), quota.go (limits of clients),
+// subject.go (ACLs for the subjects of certificates), denial.go (what was refused, for the log),
 // meaning.go (what is typed for them, and rows that never match), permission.go (what a request needs, for tables).
 package access

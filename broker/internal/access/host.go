@@ -1,6 +1,9 @@
 package access
 
-import "net/netip"
+import (
+	"net/netip"
+	"strings"
+)
 
 // parseNetwork reads the host of an ACL: an IP address in any spelling, or a range in CIDR notation. For anything else
 // it returns an invalid prefix. That includes an address with a zone, which is compared as text.
@@ -37,7 +40,14 @@ func (r *indexedRule) counts(host string) bool {
 		return true
 	case host == AnyHost:
 		return r.Effect == Deny
+	case r.Effect == Deny && withoutZone(r.Host) == host: // Only the Kafka port knows a client's zone.
+		return true
 	}
 	address, err := netip.ParseAddr(host)
 	return err == nil && r.network.Contains(address.Unmap().WithZone(""))
+}
+
+func withoutZone(host string) string {
+	address, _, _ := strings.Cut(host, "%")
+	return address
 }

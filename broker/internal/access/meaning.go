@@ -49,7 +49,7 @@ func Meant(r Resource, p Pattern) Resource {
 
 // FlawOf finds the gravest flaw of a rule.
 func (s *State) FlawOf(r Rule) Flaw {
-	flaws := []Flaw{ResourceFlaw(r.Resource, r.Pattern), actionFlaw(r), s.principalFlaw(r.Principal)}
+	flaws := []Flaw{ResourceFlaw(r.Resource, r.Pattern), actionFlaw(r), s.SubjectFlaw(r), s.principalFlaw(r.Principal)}
 	if i := slices.IndexFunc(flaws, func(f Flaw) bool { return f.IsCertain }); i >= 0 {
 		return flaws[i]
 	}
@@ -117,7 +117,7 @@ func actionFlaw(r Rule) Flaw {
 
 func (s *State) principalFlaw(p Principal) Flaw {
 	switch {
-	case p == User(Everybody), p.Type == TypeUser && s.Users[p.Name] != nil:
+	case p == User(Everybody), p.Type == TypeUser && s.Users[p.Name] != nil, p.isSubject():
 		return Flaw{}
 	case p.Type == TypeUser && slices.ContainsFunc(BuiltInRoles, func(b BuiltIn) bool { return b.Name == p.Name }):
 		return Flaw{Why: fmt.Sprintf("%s is a role, and there is no user of that name", p.Name), Instead: "write " + Role(p.Name).String()}
@@ -134,6 +134,9 @@ func (s *State) principalFlaw(p Principal) Flaw {
 // FlawOfQuota finds what is wrong with the names that a quota is for.
 func (s *State) FlawOfQuota(e Entity) Flaw {
 	if name, isNamed := e.User.Name(); isNamed && s.Users[name] == nil {
+		if User(name).isSubject() {
+			return Flaw{Why: fmt.Sprintf("the user %.80q is a certificate's subject", name), Instead: "give its common name"}
+		}
 		if why := names.MisleadingUser(name); why != "" {
 			return Flaw{Why: fmt.Sprintf("the user %.80q %s", name, why), Instead: "set one for each user, by its bare name"}
 		}

@@ -85,10 +85,11 @@ func (s *State) Remove(r Rule) {
 		return
 	}
 	delete(s.rules, r)
-	at := place{r.Principal, r.Resource, r.Pattern}
-	left := slices.DeleteFunc(slices.Clone(s.found[at]), func(other *indexedRule) bool { return other.Rule == r })
-	if s.found[at] = left; len(left) == 0 {
-		delete(s.found, at)
+	for _, at := range r.places() {
+		left := slices.DeleteFunc(slices.Clone(s.found[at]), func(other *indexedRule) bool { return other.Rule == r })
+		if s.found[at] = left; len(left) == 0 {
+			delete(s.found, at)
+		}
 	}
 	if r.Pattern == Prefixed {
 		s.count(r, -1)
@@ -96,8 +97,9 @@ func (s *State) Remove(r Rule) {
 }
 
 func (s *State) index(r Rule) {
-	at := place{r.Principal, r.Resource, r.Pattern}
-	s.found[at] = append(slices.Clip(s.found[at]), &indexedRule{Rule: r, network: parseNetwork(r.Host)})
+	for _, at := range r.places() {
+		s.found[at] = append(slices.Clip(s.found[at]), &indexedRule{Rule: r, network: parseNetwork(r.Host)})
+	}
 	if r.Pattern == Prefixed {
 		s.count(r, 1)
 	}

@@ -69,7 +69,7 @@ func (s accessService) SwitchAccess(ctx context.Context, request *adminv1.Switch
 }
 
 // Explain decides as if the rules counted.
-func (s accessService) Explain(_ context.Context, request *adminv1.ExplainRequest) (*adminv1.ExplainResponse, error) {
+func (s accessService) Explain(ctx context.Context, request *adminv1.ExplainRequest) (*adminv1.ExplainResponse, error) {
 	p, err := access.ParsePrincipal(request.GetPrincipal())
 	if err != nil {
 		return nil, err
@@ -96,7 +96,10 @@ func (s accessService) Explain(_ context.Context, request *adminv1.ExplainReques
 	}
 	state := s.backend.Access()
 	host := cmp.Or(request.GetHost(), access.AnyHost)
-	d := state.Judge(p, host, a, r)
+	if p != callerOf(ctx).principal { // The caller has that very name, whatever it looks like.
+		p = state.Holder(p)
+	}
+	d := state.Explain(p, host, a, r)
 	out := &adminv1.ExplainResponse{Allowed: d.Allowed, Enabled: state.Enabled}
 	if d.Rule != nil {
 		out.Rule = ruleMessage(*d.Rule)
@@ -349,10 +352,11 @@ func (s accessService) RevokeToken(ctx context.Context, request *adminv1.RevokeT
 const auditUsual = 100
 
 // ListAudit lists the changes that this node was asked for.
-func (s accessService) ListAudit(_ context.Context, request *adminv1.ListAuditRequest) (*adminv1.ListAuditResponse, error) {
+func (s accessService) ListAudit(ctx context.Context, request *adminv1.ListAuditRequest) (*adminv1.ListAuditResponse, error) {
 	limit := int(request.GetLimit())
 	if limit < 0 || limit > auditMax {
 		return nil, invalid("limit", "another number", "1 to 1000")
 	}
-	return &adminv1.ListAuditResponse{Entries: s.audited.latest(cmp.Or(limit, auditUsual))}, nil
+	entries := s.audited.latest(cmp.Or(limit, auditUsual), s.viewer(callerOf(ctx)))
+	return &adminv1.ListAuditResponse{Entries: entries}, nil
 }

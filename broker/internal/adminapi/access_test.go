@@ -505,9 +505,12 @@ func TestBrokersCopyNoRecordsPastTheRules(t *testing.T) {
 	}
 	c.must(&metadata.CreateTopic{Name: name("mine")})
 	for _, try := range []struct {
-		user, topic string
-		may         bool
-	}{{"nobody", "orders", false}, {"nobody", "mine", true}, {"operator", "orders", true}, {"root", "orders", true}} {
+		user, topic        string
+		mayFollow, maySend bool
+	}{
+		{"nobody", "orders", false, false}, {"nobody", "mine", true, true},
+		{"operator", "orders", false, true}, {"root", "orders", true, true},
+	} {
 		admin := c.as(client.Options{Token: tokens[try.user]}, 1)
 		_, followed := admin.Topics.FollowTopic(t.Context(), &adminv1.FollowTopicRequest{
 			Name: "mine-copy", Source: &adminv1.Source{Topic: "/default/" + try.topic}, DryRun: true,
@@ -516,7 +519,8 @@ func TestBrokersCopyNoRecordsPastTheRules(t *testing.T) {
 			GroupId: "mine", Config: map[string]string{metadata.KeyDeadLetterTopic: try.topic}, DryRun: true,
 		})
 		for what, err := range map[string]error{"follows": followed, "sends dead letters to": altered} {
-			if try.may && err != nil || !try.may && !client.IsReason(err, "NOT_AUTHORIZED") {
+			may := map[string]bool{"follows": try.mayFollow, "sends dead letters to": try.maySend}[what]
+			if may && err != nil || !may && !client.IsReason(err, "NOT_AUTHORIZED") {
 				t.Errorf("%s %s %s: %v", try.user, what, try.topic, err)
 			}
 		}
@@ -546,7 +550,8 @@ func TestOtherMachinesLogInFromTheStart(t *testing.T) {
 		t.Fatal(err)
 	}
 	page := http.HandlerFunc(func(http.ResponseWriter, *http.Request) {})
-	handler := adminapi.Handler(c.nodes[1], adminapi.Config{OthersLogIn: true, Console: page, Metrics: page})
+	metrics := func(func(access.Resource) bool) http.Handler { return page }
+	handler := adminapi.Handler(c.nodes[1], adminapi.Config{OthersLogIn: true, Console: page, Metrics: metrics})
 	ctx := context.WithValue(t.Context(), http.LocalAddrContextKey, &net.TCPAddr{IP: net.IPv4(10, 0, 0, 1), Port: 1})
 	const users = "POST /ister.admin.v1.AccessService/ListUsers"
 	for _, try := range []struct {

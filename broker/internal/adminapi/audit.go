@@ -14,8 +14,11 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/ister-mq/ister/admin/adminv1"
+	"github.com/ister-mq/ister/broker/internal/access"
 	"github.com/ister-mq/ister/broker/internal/refusal"
+	"github.com/ister-mq/ister/internal/leaf/names"
 	"github.com/ister-mq/ister/internal/leaf/text"
+	"github.com/ister-mq/ister/internal/leaf/xslices"
 )
 
 const (
@@ -35,6 +38,64 @@ type audit struct {
 type audited struct {
 	*adminv1.AuditEntry
 	key string
+	// about are the topics and groups that the request names. hasConfig says that it sets configs: theirs, or else the
+	// cluster's.
+	about     []access.Resource
+	hasConfig bool
+}
+
+// auditedOf notes what it takes to read a request.
+func auditedOf(e *adminv1.AuditEntry, key string, request connect.AnyRequest) audited {
+	out := audited{AuditEntry: e, key: key}
+	var topics []string
+	switch r := request.Any().(type) {
+	case *adminv1.CreateUserRequest, *adminv1.AlterUserRequest, *adminv1.DeleteUserRequest,
+		*adminv1.CreateNamespaceRequest, *adminv1.DeleteNamespaceRequest: // Their names are not those of topics.
+	case *adminv1.ResetOffsetsRequest:
+		topics = r.GetTopics()
+	case *adminv1.FollowTopicRequest:
+		topics = []string{r.GetName(), r.GetSource().GetTopic()}
+	case interface{ GetName() string }:
+		topics = []string{r.GetName()}
+	}
+	if r, isOfGroup := request.Any().(interface{ GetGroupId() string }); isOfGroup {
+		out.about = append(out.about, groupResource(r.GetGroupId()))
+	}
+	if r, isOfTransaction := request.Any().(interface{ GetTransactionalId() string }); isOfTransaction {
+		out.about = append(out.about, access.Resource{Type: access.TransactionalID, Name: r.GetTransactionalId()})
+	}
+	for _, topic := range topics {
+		name, _, _ := strings.Cut(topic, ":")
+		out.about = append(out.about, topicResource(names.KafkaTopic(name)))
+	}
+	// Only what the entry's text has room for is kept, so that a large request does not stay in memory.
+	room := auditedRequestMax
+	out.about = slices.DeleteFunc(out.about, func(r access.Resource) bool {
+		isBeyond := room <= 0
+		room -= len(r.Name) + 1
+		return isBeyond
+	})
+	out.about = xslices.Map(out.about, func(r access.Resource) access.Resource {
+		r.Name = strings.Clone(r.Name[:min(len(r.Name), auditedRequestMax)])
+		return r
+	})
+	if r, mayHaveConfig := request.Any().(interface{ GetConfig() map[string]string }); mayHaveConfig {
+		out.hasConfig = len(r.GetConfig()) > 0
+	}
+	return out
+}
+
+// shownTo is the entry, without its request if that has names or configs which the caller may not see.
+func (e audited) shownTo(v viewer) *adminv1.AuditEntry {
+	isHidden := slices.ContainsFunc(e.about, func(r access.Resource) bool {
+		return !v.sees(r) || e.hasConfig && !v.may(access.DescribeConfigs, r)
+	})
+	isOfCluster := e.hasConfig && len(e.about) == 0
+	out := proto.CloneOf(e.AuditEntry)
+	if isHidden || isOfCluster && !v.may(access.DescribeConfigs, access.ClusterResource) {
+		out.Request = hiddenName
+	}
+	return out
 }
 
 // add leaves out a repetition that has ended as an earlier attempt did.
@@ -54,12 +115,12 @@ func (a *audit) add(e audited) {
 }
 
 // latest gives the newest first.
-func (a *audit) latest(limit int) []*adminv1.AuditEntry {
+func (a *audit) latest(limit int, v viewer) []*adminv1.AuditEntry {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	out := make([]*adminv1.AuditEntry, 0, min(limit, len(a.entries)))
 	for i := len(a.entries) - 1; i >= 0 && len(out) < limit; i-- {
-		out = append(out, a.entries[i].AuditEntry)
+		out = append(out, a.entries[i].shownTo(v))
 	}
 	return out
 }
@@ -70,18 +131,21 @@ func isChange(request connect.AnyRequest) bool {
 	return request.Spec().IdempotencyLevel != connect.IdempotencyNoSideEffects && (!hasDryRun || !r.GetDryRun())
 }
 
-// note writes a change down: who asked, from where, for what, and what became of it. The attempt may be nil.
+// note writes a change down: who asked, from where, for what, and what became of it. It also reports the
+// denial of any request. The attempt may be nil.
 func (s *service) note(
 	ctx context.Context, request connect.AnyRequest, a *attempt, response connect.AnyResponse, err error,
 ) {
-	if !isChange(request) {
+	method := request.Spec().Procedure[strings.LastIndex(request.Spec().Procedure, "/")+1:]
+	// A caller without any right must not be able to fill the log, or to push the changes of others out of the audit.
+	if isSuppressed := s.reportDenial(ctx, method, err); isSuppressed || !isChange(request) {
 		return
 	}
 	who := callerOf(ctx)
 	e := &adminv1.AuditEntry{
 		At:        timestamppb.New(s.now().UTC().Truncate(time.Millisecond)),
 		Principal: who.principal.String(), Client: who.client, Host: originOf(ctx).shown,
-		Method: request.Spec().Procedure[strings.LastIndex(request.Spec().Procedure, "/")+1:], Request: requestWords(request.Any()), Outcome: "done",
+		Method: method, Request: requestWords(request.Any()), Outcome: "done",
 	}
 	if response != nil && err == nil {
 		e.OperationId = operationOf(response.Any())
@@ -108,7 +172,7 @@ func (s *service) note(
 		s.logger.ErrorContext(ctx, "admin request failed", append(attributes, "error", err.Error())...)
 	}
 	if !refusal.Is(err, refusal.NotController) { // it is sent to the controller, which writes it down
-		s.audited.add(audited{e, key})
+		s.audited.add(auditedOf(e, key, request))
 	}
 }
 

@@ -116,7 +116,9 @@ func (c *cluster) listen(id model.NodeID) *fakeNode {
 	}
 	n.server = adminapi.NewServer(adminapi.Handler(n, adminapi.Config{
 		ControllerWait: c.controllerWait, Now: func() time.Time { return testNow }, Dial: dial,
-		Metrics: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "ister_up 1") }),
+		Metrics: func(func(access.Resource) bool) http.Handler {
+			return http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "ister_up 1") })
+		},
 	}))
 	go n.server.Serve(listener)
 	c.t.Cleanup(func() { n.server.Close() })

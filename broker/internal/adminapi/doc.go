@@ -17,6 +17,7 @@
 //   - Once authorization is on, every method needs a permission, and so has one. Only a
 //     login or a certificate says who asks; a node that sends a request on adds no
 //     rights to it.
+//   - No method does or shows what Kafka's API would refuse or hide from the same caller.
 //   - A dry run decides with the code of the run itself and writes nothing.
 //
 // It does not plan, decide or store anything: that is the Backend's, which node
@@ -29,6 +30,10 @@
 //	host.go           CheckHost: requests that name another host are refused
 //	login.go          who asks
 //	permissions.go    what each method needs
+//	further_needs.go  what some need beside that, as Kafka's APIs for the same work do
+//	viewer.go         a caller's rights, and the report of its denials
+//	conceal.go        what answers tell in passing: configs, sizes, other topics
+//	conceal_names.go  the names of hidden topics in moves and findings
 //	audit.go          who asked for which change
 //	request_id.go     a change with a request id happens once
 //	receipts.go       how a handler leaves a receipt with its effect

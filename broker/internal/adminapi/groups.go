@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/ister-mq/ister/admin/adminv1"
+	"github.com/ister-mq/ister/broker/internal/access"
 	"github.com/ister-mq/ister/broker/internal/group"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/refusal"
@@ -52,10 +53,14 @@ func (s groupsService) DescribeGroup(ctx context.Context,
 	if err != nil {
 		return nil, err
 	}
+	v := s.viewer(callerOf(ctx))
+	o = v.visibleOverview(o)
 	out := &adminv1.Group{
-		Config:  s.backend.Image().Groups[string(o.ID)],
 		GroupId: string(o.ID), Type: string(o.Kind), State: string(o.Phase), ProtocolType: o.ProtocolType, Protocol: o.Protocol,
 		Generation: int32(o.Generation), Coordinator: int32(o.Coordinator), Lag: records(o.Lag()),
+	}
+	if v.may(access.DescribeConfigs, groupResource(string(o.ID))) {
+		out.Config = v.im.Groups[string(o.ID)]
 	}
 	for _, m := range o.Members {
 		out.Members = append(out.Members, &adminv1.GroupMember{
@@ -83,6 +88,28 @@ func (s groupsService) DescribeGroup(ctx context.Context,
 	return &adminv1.DescribeGroupResponse{Group: out}, nil
 }
 
+// visibleOverview leaves out the topics that the caller may not describe, as Kafka's OffsetFetch does. Kafka describes
+// no member of a group whose coordinator has assigned such a topic.
+func (v viewer) visibleOverview(o group.Overview) group.Overview {
+	var visible []group.Position
+	isAssignedHidden := false
+	for _, p := range o.Positions {
+		if v.sees(topicResource(p.Topic)) {
+			visible = append(visible, p)
+		} else if p.Member != "" {
+			isAssignedHidden = true
+		}
+	}
+	o.Positions = visible
+	if isAssignedHidden && o.Kind != group.Classic {
+		o.Members = nil
+		for i := range visible {
+			visible[i].Member = ""
+		}
+	}
+	return o
+}
+
 func records(n int64, isKnown bool) *wrapperspb.Int64Value {
 	if !isKnown {
 		return nil
@@ -102,7 +129,11 @@ func fullName(im *metadata.Image, name string) string {
 func (s groupsService) ResetOffsets(ctx context.Context,
 	request *adminv1.ResetOffsetsRequest) (*adminv1.ResetOffsetsResponse, error) {
 	r := group.Reset{Group: group.ID(request.GetGroupId()), DryRun: request.GetDryRun()}
-	if resumed(ctx, &r.Planned) {
+	isResumed := resumed(ctx, &r.Planned)
+	if err := s.mayReset(ctx, r, request.GetTopics()); err != nil {
+		return nil, err
+	}
+	if isResumed {
 		s.identifyTopics(r.Planned)
 		return s.resetAsPlanned(ctx, r)
 	}
@@ -110,6 +141,9 @@ func (s groupsService) ResetOffsets(ctx context.Context,
 		return nil, err
 	}
 	if err := aim(&r, request); err != nil {
+		return nil, err
+	}
+	if err := s.narrowToVisible(ctx, &r); err != nil {
 		return nil, err
 	}
 	if err := s.checkResetOffset(ctx, r); err != nil {

@@ -1,13 +1,63 @@
 package adminapi
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"strconv"
 	"strings"
 
+	"github.com/ister-mq/ister/broker/internal/access"
 	"github.com/ister-mq/ister/broker/internal/group"
+	"github.com/ister-mq/ister/internal/leaf/names"
 )
+
+// A reset does what Kafka's tool does with OffsetFetch, ListOffsets and OffsetCommit, and needs their rights.
+
+// mayReset checks the rights to the group, and to the topics that a request names or has planned. It comes before the
+// topics are looked up, or the error would tell which of them exist.
+func (s groupsService) mayReset(ctx context.Context, r group.Reset, named []string) error {
+	v := s.viewer(callerOf(ctx))
+	var topics []string
+	for _, text := range named {
+		given, _, _ := strings.Cut(text, ":")
+		topics = append(topics, names.KafkaTopic(given))
+	}
+	for _, c := range r.Planned {
+		topics = append(topics, c.Topic)
+	}
+	err := v.need(groupResource(string(r.Group)), access.Describe)
+	for i := 0; i < len(topics) && err == nil; i++ {
+		err = v.need(topicResource(topics[i]), access.Read, access.Describe)
+	}
+	return s.refuse(v.caller, err)
+}
+
+// narrowToVisible has a reset without topics name the committed partitions that the caller sees, and checks the rights
+// to them. Left as it is, the reset would also move an offset that is committed after the check.
+func (s groupsService) narrowToVisible(ctx context.Context, r *group.Reset) error {
+	v := s.viewer(callerOf(ctx))
+	if !v.state.Enabled || len(r.Topics) > 0 {
+		return nil
+	}
+	o, err := s.backend.Overview(ctx, r.Group)
+	if err != nil {
+		return err
+	}
+	for _, p := range v.visibleOverview(o).Positions {
+		if p.Committed == nil || v.im.TopicByKafkaName(p.Topic) == nil {
+			continue
+		}
+		if r.Partitions[p.Topic] == nil {
+			r.Topics = append(r.Topics, p.Topic)
+		}
+		r.Partitions[p.Topic] = append(r.Partitions[p.Topic], p.Partition)
+	}
+	if len(r.Topics) == 0 {
+		r.Planned = []group.Changed{} // No topics would mean all, while an empty plan means none.
+	}
+	return s.mayReset(ctx, *r, r.Topics)
+}
 
 // narrowReset reads the topics of a reset. As in Kafka's tool, TOPIC:0,2 stands for some partitions of a topic. A topic
 // that is named several times gets all that is named.

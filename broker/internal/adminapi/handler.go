@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/ister-mq/ister/admin/adminv1/adminv1connect"
+	"github.com/ister-mq/ister/broker/internal/access"
 	"github.com/ister-mq/ister/broker/internal/membership"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/oidc"
@@ -26,8 +27,10 @@ type Config struct {
 	// Logger gets one line for each change asked for, with who asked, and one for
 	// each fault. Default: none.
 	Logger *slog.Logger
-	// Metrics answers GET /metrics; nil leaves it out.
-	Metrics http.Handler
+	// Denied is told what the ACLs refuse; nil: nobody is.
+	Denied access.Reporter
+	// Metrics answers GET /metrics for a caller that sees only some topics and groups; nil leaves it out.
+	Metrics func(sees func(access.Resource) bool) http.Handler
 	// Console serves the page for people below /ui/; nil leaves it out.
 	Console http.Handler
 	// ControllerWait is how long a request waits while no controller is known,
@@ -60,6 +63,7 @@ type service struct {
 	passwords chan struct{}
 	tokens    *oidc.Verifier
 	audited   *audit
+	denied    access.Reporter
 	settings  []NodeSetting
 	level     *logLevel // nil: it cannot be changed
 	running   runningRequests
@@ -92,6 +96,7 @@ func Handler(backend Backend, config Config) http.Handler {
 	s := &service{
 		backend: backend, logger: config.Logger, now: config.Now, wait: config.ControllerWait, passwords: make(chan struct{}, 1), audited: new(audit),
 		settings: config.Settings, level: newLogLevel(config.LogLevel, config.Logger), tokens: config.Tokens,
+		denied: config.Denied,
 	}
 	options := s.options()
 	services := http.NewServeMux()
@@ -137,7 +142,7 @@ func Handler(backend Backend, config Config) http.Handler {
 	mux.HandleFunc("GET /ister/node", s.node)
 	mux.HandleFunc("GET "+profilesPath+"{name...}", s.profile)
 	if config.Metrics != nil {
-		mux.Handle("GET /metrics", s.pageGuard(config.Metrics))
+		mux.Handle("GET /metrics", s.metricsPage(config.Metrics))
 	}
 	if config.Console != nil {
 		mux.Handle("/ui/", config.Console)

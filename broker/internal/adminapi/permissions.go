@@ -81,10 +81,7 @@ var permissions = map[string]permission{
 	adminv1connect.TopicsServiceCreateTopicProcedure: {
 		needs: access.OnAny(access.Create, access.Topic), or: access.On(access.Create, access.ClusterResource), of: onTopic(access.Create).of,
 	},
-	adminv1connect.TopicsServiceFollowTopicProcedure: {
-		needs: access.On(access.Alter, access.PlacementPart),
-		note:  "and read for the source, if the caller may read the new topic",
-	},
+	adminv1connect.TopicsServiceFollowTopicProcedure: on(access.Alter, access.PlacementPart),
 	adminv1connect.TopicsServiceListTopicsProcedure: listing(access.Topic, func(r *adminv1.ListTopicsResponse, sees func(string) bool) {
 		r.Topics = slices.DeleteFunc(r.GetTopics(), func(t *adminv1.Topic) bool {
 			isHidden := !sees(t.GetKafkaName())
@@ -129,7 +126,10 @@ var permissions = map[string]permission{
 		}
 	}),
 	adminv1connect.GroupsServiceDescribeGroupProcedure: onGroup(access.Describe),
-	adminv1connect.GroupsServiceResetOffsetsProcedure:  onGroup(access.Read),
+	adminv1connect.GroupsServiceResetOffsetsProcedure: {
+		needs: access.OnAny(access.Read, access.Group), of: onGroup(access.Read).of,
+		note: "and describe group, read and describe topic; passes over topics that are hidden and not named",
+	},
 	adminv1connect.GroupsServiceAlterGroupProcedure: {
 		needs: access.OnAny(access.AlterConfigs, access.Group), of: onGroup(access.AlterConfigs).of,
 		note: "and write or alter-configs for a dead letter topic",
@@ -196,6 +196,9 @@ func Permissions() []access.Entry {
 		if p.or != (access.Permission{}) {
 			e.Note = "or " + p.or.String()
 		}
+		if more, hasMore := furtherNeeds[procedure]; hasMore {
+			e.Note = strings.TrimSuffix(more.note+"; "+e.Note, "; ")
+		}
 		out = append(out, e)
 	}
 	return out
@@ -236,31 +239,31 @@ func (s *service) authorize(c caller, procedure string, request any) error {
 	if p.of != nil {
 		r.Name = p.of(request)
 	}
-	d := state.Authorize(c.principal, c.host, p.needs.Action, r)
-	if !d.Allowed && p.or != (access.Permission{}) {
-		if other := state.Authorize(c.principal, c.host, p.or.Action, access.Resource{Type: p.or.Type, Name: p.or.Name}); other.Allowed {
-			return nil
-		}
+	v := viewer{c, state, s.backend.Image()}
+	err := v.need(r, p.needs.Action)
+	if p.or != (access.Permission{}) && v.may(p.or.Action, access.Resource{Type: p.or.Type, Name: p.or.Name}) {
+		err = nil
 	}
-	switch {
-	case d.Allowed:
-		return nil
-	case c.principal == access.Anonymous: // To be asked for a login is right however old the ACLs are.
-		return d.Refusal(c.principal, p.needs.Action, r)
+	if more, hasMore := furtherNeeds[procedure]; hasMore && err == nil {
+		err = more.check(v, request)
 	}
-	return s.unlessOutOfDate(d.Refusal(c.principal, p.needs.Action, r))
+	return s.refuse(c, err)
 }
 
 // hide takes out of an answer what the caller may not see.
 func (s *service) hide(c caller, procedure string, answer connect.AnyResponse) {
-	state := s.backend.Access()
-	p := permissions[procedure]
-	if !state.Enabled || p.hide == nil || answer == nil {
+	v, p := s.viewer(c), permissions[procedure]
+	if !v.state.Enabled || answer == nil {
 		return
 	}
-	p.hide(answer.Any(), func(name string) bool {
-		return state.Authorize(c.principal, c.host, access.Describe, access.Resource{Type: p.needs.Type, Name: name}).Allowed
-	})
+	if p.hide != nil {
+		p.hide(answer.Any(), func(name string) bool { return v.sees(access.Resource{Type: p.needs.Type, Name: name}) })
+	}
+	v.conceal(answer.Any())
+	// ACLs name topics too, but Kafka's DescribeAcls shows them all.
+	if p.needs.Type == access.Cluster && p.needs.Name != access.AccessPart.Name {
+		v.concealNames(answer.Any().(proto.Message))
+	}
 }
 
 // may reports whether a caller may call a method at all, for at least one resource.
@@ -277,24 +280,26 @@ func (s *service) may(c caller, procedure string) bool {
 		p.or != (access.Permission{}) && allowed(p.or)
 }
 
-// pageGuard lets only who may describe the nodes read a page beside the API.
-func (s *service) pageGuard(next http.Handler) http.Handler {
+// metricsPage shows the metrics to whoever may describe the nodes, without the topics and groups that are hidden.
+func (s *service) metricsPage(page func(sees func(access.Resource) bool) http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		o := originOf(r.Context())
 		if err := s.awaitRules(r.Context(), adminv1connect.ClusterServiceGetStatusProcedure); err != nil {
 			writeRefusal(w, err)
 			return
 		}
+		c := callerOf(r.Context())
 		if s.backend.Access().Enabled {
-			c, err := s.who(r.Context(), o)
-			if err == nil {
+			var err error
+			if c, err = s.who(r.Context(), o); err == nil {
 				err = s.authorize(c, adminv1connect.ClusterServiceGetStatusProcedure, nil)
 			}
 			if err != nil {
+				s.reportDenial(r.Context(), r.URL.Path, err)
 				writeRefusal(w, err)
 				return
 			}
 		}
-		next.ServeHTTP(w, r)
+		page(s.viewer(c).sees).ServeHTTP(w, r)
 	})
 }

@@ -103,7 +103,9 @@ func (s *service) authorizeProfile(r *http.Request) (caller, error) {
 		return who, err
 	}
 	if d := state.Authorize(who.principal, who.host, access.Alter, access.AccessPart); !d.Allowed {
-		return who, d.Refusal(who.principal, access.Alter, access.AccessPart)
+		err := d.Refusal(who.principal, access.Alter, access.AccessPart)
+		s.reportDenial(r.Context(), r.URL.Path, err)
+		return who, err
 	}
 	return who, nil
 }

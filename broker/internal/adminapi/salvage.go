@@ -43,7 +43,8 @@ type salvageService struct {
 // DescribeHoldings gives this node's view of the metadata, and its replicas.
 func (s salvageService) DescribeHoldings(ctx context.Context,
 	_ *adminv1.DescribeHoldingsRequest) (*adminv1.DescribeHoldingsResponse, error) {
-	im := s.backend.Image()
+	v := s.viewer(callerOf(ctx))
+	im := v.im
 	self, _ := s.backend.Self()
 	out := &adminv1.DescribeHoldingsResponse{
 		ClusterId: string(im.Cluster), NodeId: int32(self), Revision: uint64(im.Revision),
@@ -72,6 +73,11 @@ func (s salvageService) DescribeHoldings(ctx context.Context,
 					return nil, fmt.Errorf("replay the groups of partition %v: %w", p.ID, err)
 				}
 				held.Groups = heldGroups(im, state)
+			}
+			for _, g := range held.GetGroups() {
+				if err := v.needHeld(groupResource(g.GetGroupId())); err != nil {
+					return nil, err
+				}
 			}
 			out.Replicas = append(out.Replicas, held)
 		}

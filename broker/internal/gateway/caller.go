@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"fmt"
@@ -33,6 +34,7 @@ type Credentials struct {
 type Caller struct {
 	Principal access.Principal
 	Host      string // the IP address, as ACLs name it
+	path      string // of its HTTP request, for the log; "": it is an MQTT client
 
 	isRemote bool          // it is on another machine
 	name     string        // the user or the token of the login; "": neither
@@ -199,9 +201,11 @@ func (g *Gateway) Authorize(c Caller, a access.Action, r access.Resource) error 
 	if decision.Allowed {
 		return nil
 	}
+	g.cfg.Denied.Report(access.Denial{
+		Request: cmp.Or(c.path, "MQTT"), Principal: c.Principal, Host: c.Host, Action: a, Resource: r,
+		Rule: decision.Rule,
+	})
 	r.Name = fmt.Sprintf("%.300s", r.Name)
-	g.LogRefusal("request was denied", "principal", c.Principal.String(), "host", c.Host, "action", a.String(),
-		"resource", text.Show(r.String()))
 	return g.unlessOutOfDate(decision.Refusal(c.Principal, a, r))
 }
 

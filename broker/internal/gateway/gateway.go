@@ -44,6 +44,8 @@ type Config struct {
 	OthersLogIn bool
 	// Tokens checks the tokens of an OIDC issuer; nil: they are refused.
 	Tokens *oidc.Verifier
+	// Denied is told what the ACLs refuse; nil: nobody is.
+	Denied access.Reporter
 	// HasNoController reports that the metadata here may be out of date; nil: never.
 	HasNoController func() bool
 	// WriteTimeout is how long the write of a record is retried. Default 25 s.
@@ -150,7 +152,7 @@ func errStopping() error {
 	return refusal.New(refusal.NodeNotReady, "node", "the broker is stopping", "try another broker")
 }
 
-// LogRefusal writes a refused login or request to the log, at a bounded rate.
+// LogRefusal writes a refused login, connection or message to the log, at a bounded rate.
 func (g *Gateway) LogRefusal(message string, attributes ...any) {
 	if !g.logged.Allow() {
 		g.unlogged.Add(1)

@@ -78,6 +78,7 @@ func (g *Gateway) Begin(w http.ResponseWriter, r *http.Request) (*Exchange, erro
 	if r.Header.Get(onBehalfHeader) != "" {
 		caller.Host = access.AnyHost
 	}
+	caller.path = r.URL.Path
 	conn, _ := r.Context().Value(connKey{}).(net.Conn)
 	memory := g.cfg.Memory.Open(func() {
 		if conn != nil {

@@ -65,7 +65,10 @@ func (r *request) receive() (response, error) {
 		if in.Group, err = r.group(); err != nil {
 			return err
 		}
-		return r.authorizeTopic(access.Read, in.topic)
+		if err := r.authorizeTopic(access.Read, in.topic); err != nil {
+			return err
+		}
+		return r.authorizeTopic(access.Describe, in.topic) // A Kafka client needs it to subscribe.
 	}
 	if err := authorize(); err != nil {
 		return response{}, err

@@ -36,6 +36,8 @@ type judged struct {
 	refused bool // nothing of it may be done: the response is complete
 	// isPartial: some of what it names was taken out.
 	isPartial bool
+	// isSuppressed: all of it was denied, and the log had no room for that.
+	isSuppressed bool
 	// amend, when not nil, completes the response once it is made.
 	amend func()
 }
@@ -66,9 +68,10 @@ func (g *guard) authorize(r *rights, im *metadata.Image, req kmsg.Request, resp 
 	}
 	if r.emptyIsAll && len(q.answers) > 0 && q.left == 0 {
 		q.answer()
-		return judged{refused: true}
+		return q.refused()
 	}
-	return judged{isPartial: len(q.answers) > 0, amend: func() {
+	isPartial := len(q.answers) > 0
+	return judged{isPartial: isPartial, isSuppressed: isPartial && q.left == 0 && !q.isLogged, amend: func() {
 		if r, is := req.(*kmsg.MetadataRequest); is && r.Version == 0 && len(r.Topics) == 0 && len(q.answers) > 0 {
 			resp.(*kmsg.MetadataResponse).Topics = nil // In version 0 the emptied request has asked for all topics.
 		}
@@ -87,6 +90,7 @@ type question struct {
 	asked     kmsg.Request
 	req, resp reflect.Value // what they point to
 	isImplied bool          // the client has rights.implying
+	isLogged  bool          // a denial of it is in the log
 	left      int           // things that the request still names
 	answers   []func()      // add what was taken out to the response
 }
@@ -139,7 +143,7 @@ func (q *question) takeOut(req, resp reflect.Value, field string, p access.Permi
 			kept++
 			continue
 		}
-		to, code, message := resp.FieldByName(answerOf(field)), denial(resource.Type), q.why(p.Action, resource)
+		to, code, message := resp.FieldByName(answerOf(field)), denial(resource.Type), q.deny(p.Action, resource)
 		denied := answerTo(one, to.Type().Elem(), code, message)
 		q.answers = append(q.answers, func() { to.Set(reflect.Append(to, denied)) })
 	}
@@ -236,13 +240,13 @@ func nameOf(in reflect.Value, t access.ResourceType) string {
 // refuse answers the whole request with the error of a missing permission.
 func (q *question) refuse(p access.Permission) judged {
 	resource := access.Resource{Type: p.Type, Name: p.Name}
-	code, message := denial(p.Type), q.why(p.Action, resource)
+	code, message := denial(p.Type), q.deny(p.Action, resource)
 	setError(q.resp, code, message)
 	// Kafka refuses a group once, where the response has a field for that.
 	_, isFetch := q.asked.(*kmsg.OffsetFetchRequest)
 	if p.Type == access.Group && q.resp.FieldByName("ErrorCode").IsValid() &&
 		(!isFetch || q.asked.GetVersion() >= offsetFetchError) {
-		return judged{refused: true}
+		return q.refused()
 	}
 	for i := range q.req.NumField() {
 		asked, name := q.req.Field(i), q.req.Type().Field(i).Name
@@ -254,10 +258,16 @@ func (q *question) refuse(p access.Permission) judged {
 			to.Set(reflect.Append(to, answerTo(asked.Index(j), to.Type().Elem(), code, message)))
 		}
 	}
-	return judged{refused: true}
+	return q.refused()
 }
 
-func (q *question) why(a access.Action, r access.Resource) string {
+func (q *question) refused() judged { return judged{refused: true, isSuppressed: !q.isLogged} }
+
+// deny reports a denial, and returns the message for the client.
+func (q *question) deny(a access.Action, r access.Resource) string {
+	if q.report(kmsg.Key(q.asked.Key()), a, r) {
+		q.isLogged = true
+	}
 	return q.state.Authorize(q.principal, q.host, a, r).Refusal(q.principal, a, r).Error()
 }
 

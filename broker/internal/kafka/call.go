@@ -251,7 +251,7 @@ func (c *connection) decode(ctx context.Context, k *call, body []byte) (kmsg.Req
 	if !verdict.refused {
 		k.meterMutations(req)
 	}
-	if isAudited {
+	if isAudited && !verdict.isSuppressed { // Otherwise a client without any right could fill the log.
 		k.audit(names)
 	}
 	if verdict.refused {

@@ -33,7 +33,7 @@ func (q *question) conceal(response kmsg.Response) {
 		}
 	case *kmsg.ConsumerGroupDescribeResponse:
 		for i, g := range r.Groups {
-			if slices.ContainsFunc(consumerTopics(g), q.hides) {
+			if q.refusesGroupOf(kmsg.ConsumerGroupDescribe, consumerTopics(g)) {
 				r.Groups[i] = kmsg.NewConsumerGroupDescribeResponseGroup()
 				r.Groups[i].Group = g.Group
 				r.Groups[i].ErrorCode, r.Groups[i].ErrorMessage = deniedGroupTopics()
@@ -41,7 +41,7 @@ func (q *question) conceal(response kmsg.Response) {
 		}
 	case *kmsg.ShareGroupDescribeResponse:
 		for i, g := range r.Groups {
-			if slices.ContainsFunc(shareTopics(g), q.hides) {
+			if q.refusesGroupOf(kmsg.ShareGroupDescribe, shareTopics(g)) {
 				r.Groups[i] = kmsg.NewShareGroupDescribeResponseGroup()
 				r.Groups[i].GroupID = g.GroupID
 				r.Groups[i].ErrorCode, r.Groups[i].ErrorMessage = deniedGroupTopics()
@@ -52,6 +52,15 @@ func (q *question) conceal(response kmsg.Response) {
 
 // hides reports whether the client may not know of a topic.
 func (g *guard) hides(topic string) bool { return g.denies(access.Describe, topic) }
+
+// refusesGroupOf decides whether a group has a topic that the client may not know of, and reports that denial.
+func (g *guard) refusesGroupOf(api kmsg.Key, topics []string) bool {
+	i := slices.IndexFunc(topics, g.hides)
+	if i >= 0 {
+		g.report(api, access.Describe, access.Resource{Type: access.Topic, Name: topics[i]})
+	}
+	return i >= 0
+}
 
 // cursorAfter points at the first topic after a name that the client may see. It is nil when there is none.
 func (q *question) cursorAfter(hidden string) (next *kmsg.DescribeTopicPartitionsResponseNextCursor) {

@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/ister-mq/ister/broker/internal/access"
 	"github.com/ister-mq/ister/broker/internal/budget"
 	"github.com/ister-mq/ister/broker/internal/oidc"
 )
@@ -67,6 +68,8 @@ type Config struct {
 	Schemas Schemas
 	// OthersLogIn has clients on other machines log in also while authorization is off. Default false.
 	OthersLogIn bool
+	// Denied is told what the ACLs refuse. Default nil: nobody is.
+	Denied access.Reporter
 	// LoginMax is after how long clients with a password have to log in again (KIP-368). Those that do not are
 	// disconnected at their next request. Default 0: never.
 	LoginMax time.Duration

@@ -9,6 +9,7 @@ import (
 
 	"github.com/ister-mq/ister/broker/internal/access"
 	"github.com/ister-mq/ister/broker/internal/metadata"
+	"github.com/ister-mq/ister/broker/internal/refusal"
 )
 
 func init() {
@@ -25,6 +26,9 @@ func createACLs(ctx context.Context, k *call, req *kmsg.CreateACLsRequest, resp 
 	for i, c := range req.Creations {
 		var rule access.Rule
 		if rule, errs[i] = ruleOf(c); errs[i] == nil {
+			errs[i] = k.checkSubject(rule)
+		}
+		if errs[i] == nil {
 			change.Add = append(change.Add, rule)
 		}
 	}
@@ -45,6 +49,17 @@ func ruleOf(c kmsg.CreateACLsRequestCreation) (access.Rule, error) {
 		Pattern: access.Pattern(c.ResourcePatternType), Action: access.Action(c.Operation), Effect: access.Effect(c.PermissionType),
 	}
 	return rule, access.CheckRule(rule)
+}
+
+// checkSubject refuses a new ACL that would count for a certificate in Kafka, and not here. A restore brings back
+// whatever was stored.
+func (k *call) checkSubject(r access.Rule) error {
+	state := k.view.Image.Access
+	flaw := state.SubjectFlaw(r)
+	if flaw.Why == "" || state.Has(r) || k.isRestore() {
+		return nil
+	}
+	return refusal.New(refusal.InvalidArgument, r.String(), "this ACL could never match: "+flaw.Why, flaw.Instead)
 }
 
 // principalOf reads TYPE:NAME. Unlike the admin API, Kafka's protocol has no short form for users.

@@ -80,7 +80,7 @@ func (c *connection) follow(rules *access.State) {
 	if rules.Enabled {
 		c.guard = &guard{
 			state: rules, principal: c.login.principal, host: hostOf(c.nc.RemoteAddr().String()), creates: c.cfg.AutoCreateTopics,
-			self: c.backend.View().Self,
+			self: c.backend.View().Self, denied: c.cfg.Denied,
 		}
 	}
 	c.isStranger = c.login.principal == access.Anonymous && c.needsLogin(rules)

@@ -254,7 +254,7 @@ func (p *produceCall) refused(version int16) (*kerr.Error, string) {
 	switch {
 	case version < produceV2Batches:
 		return kerr.UnsupportedForMessageFormat, "message formats 0 and 1 are not supported; use Produce version 3 or later"
-	case p.transactional && !p.call.connection.guard.has(access.Permission{Action: access.Write, Type: access.TransactionalID, Name: p.transactionalID}):
+	case p.transactional && !p.call.connection.guard.mayTransact(p.transactionalID):
 		return kerr.TransactionalIDAuthorizationFailed, ""
 	case p.req.Acks != dataapi.AcksNone && p.req.Acks != dataapi.AcksLeader && p.req.Acks != dataapi.AcksAll:
 		return kerr.InvalidRequiredAcks, "acks must be 0, 1 or -1 (all)"

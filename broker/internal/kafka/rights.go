@@ -4,6 +4,7 @@ import (
 	"net/netip"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/ister-mq/ister/broker/internal/access"
 	"github.com/ister-mq/ister/broker/internal/group"
@@ -68,6 +69,7 @@ type guard struct {
 	principal access.Principal
 	host      string
 	self      model.NodeID
+	denied    access.Reporter
 	creates   bool                // the node was started to create topics when clients ask for them
 	topics    map[topicRight]bool // what was decided before, for produces and fetches
 }
@@ -98,18 +100,48 @@ func (g *guard) mayUse(a access.Action, id model.TopicID, name string) bool {
 }
 
 // mayName decides about a topic that a request names, which is nil if it does not exist. The right is checked also
-// then, since another error would tell a client without it which topics there are.
+// then, since another error would tell a client without it which topics there are. It reports a denial of a produce
+// (Write) or a fetch (Read).
 func (g *guard) mayName(a access.Action, topic *metadata.Topic, name string) bool {
 	switch {
 	case g == nil:
 		return true
 	case topic == nil:
-		return !g.denies(a, name)
+		if !g.denies(a, name) {
+			return true
+		}
+	case g.topics[topicRight{topic.ID, a}]:
+		return true // To join a name to its namespace allocates.
+	default:
+		name = topic.Name.Kafka()
+		if g.mayUse(a, topic.ID, name) {
+			return true
+		}
 	}
-	if allowed, known := g.topics[topicRight{topic.ID, a}]; known {
-		return allowed // To join a name to its namespace allocates.
+	api := kmsg.Fetch
+	if a == access.Write {
+		api = kmsg.Produce
 	}
-	return g.mayUse(a, topic.ID, topic.Name.Kafka())
+	g.report(api, a, access.Resource{Type: access.Topic, Name: name})
+	return false
+}
+
+// mayTransact decides whether the client may produce under a transactional id, and reports a denial.
+func (g *guard) mayTransact(id string) bool {
+	r := access.Resource{Type: access.TransactionalID, Name: id}
+	if g.allows(access.Write, r) {
+		return true
+	}
+	g.report(kmsg.Produce, access.Write, r)
+	return false
+}
+
+// report logs and counts a denial. Every request that is answered with an authorization error calls it.
+func (g *guard) report(api kmsg.Key, a access.Action, r access.Resource) (isLogged bool) {
+	return g.denied.Report(access.Denial{
+		Request: api.Name(), Principal: g.principal, Host: g.host, Action: a, Resource: r,
+		Rule: g.state.Authorize(g.principal, g.host, a, r).Rule,
+	})
 }
 
 func (g *guard) allows(a access.Action, r access.Resource) bool {

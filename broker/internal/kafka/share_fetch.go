@@ -149,6 +149,7 @@ func (f *shareFetchCall) resolve(ctx context.Context) *kerr.Error {
 		if t == nil || f.c.guard.mayUse(access.Read, t.ID, t.Name.Kafka()) {
 			return false
 		}
+		f.c.guard.report(kmsg.ShareFetch, access.Read, access.Resource{Type: access.Topic, Name: t.Name.Kafka()})
 		f.denied = append(f.denied, id)
 		return true
 	})

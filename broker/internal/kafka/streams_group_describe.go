@@ -31,7 +31,7 @@ func streamsGroupDescribe(_ context.Context, k *call, req *kmsg.StreamsGroupDesc
 		if err == nil {
 			d, err = k.connection.backend.DescribeStreamsGroup(group.ID(id))
 		}
-		if err == nil && slices.ContainsFunc(d.Topology.Topics(), k.connection.guard.hides) {
+		if err == nil && k.connection.guard.refusesGroupOf(kmsg.StreamsGroupDescribe, d.Topology.Topics()) {
 			err = kerr.TopicAuthorizationFailed
 		}
 		out := kmsg.NewStreamsGroupDescribeResponseGroup()

@@ -21,6 +21,7 @@ func (k *call) createInternalTopics(ctx context.Context, topics []group.Internal
 	if !c.guard.has(mayCluster(access.Create, access.ClusterResource)) {
 		for _, t := range topics {
 			if c.guard.denies(access.Create, t.Name) {
+				c.guard.report(kmsg.StreamsGroupHeartbeat, access.Create, access.Resource{Type: access.Topic, Name: t.Name})
 				denied = append(denied, t.Name)
 			}
 		}

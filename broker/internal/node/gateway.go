@@ -71,6 +71,7 @@ func (n *Node) startServices() {
 	n.gateway = gateway.New(gateway.Config{
 		Node: gatewayNode{n.quotas, n}, Memory: n.memory, Logger: n.logger, OthersLogIn: !n.cfg.Insecure,
 		Tokens: n.tokens, HasNoController: func() bool { return n.data.View().HasNoController() },
+		Denied: n.denials.Report,
 	})
 	for _, start := range services {
 		n.gateways.serviceStops = append(n.gateways.serviceStops, start(n))

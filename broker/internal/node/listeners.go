@@ -124,6 +124,7 @@ func (n *Node) serveKafka() {
 		Schemas:           n.schemas,
 		OthersLogIn:       !n.cfg.Insecure,
 		Tokens:            n.tokens,
+		Denied:            n.denials.Report,
 		LoginMax:          n.cfg.LoginLifetime,
 		ConnectionsMax:    math.MaxInt32, // The ports bound them, by settings that may change.
 		Started:           n.cfg.startValues(),

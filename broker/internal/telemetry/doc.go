@@ -17,6 +17,8 @@
 //	table.go    the table of metrics and its text form
 //	metrics.go  Metrics: one field per row, and the HTTP handler
 //	guard.go    Guard: a fault of metrics is counted and logged, and the node goes on
+//	visible.go  the metrics without the topics and groups that a caller may not see
+//	denials.go  Denials: who was denied what, at a bounded rate
 //	groups.go   the limits of groups, and the dead letters of share groups
 //	saturation.go how near saturation a node is, what it is short of, and who uses most
 //	tier.go     the counters and events of the remote store

@@ -32,6 +32,7 @@ type Metrics struct {
 	ClosedForLimit, ClosedForMemory                  prometheus.Counter
 
 	MQTTMessages *prometheus.CounterVec // label outcome
+	denied       *prometheus.CounterVec // label resource
 
 	ReplicasLeader, ReplicasFollower, ReplicasOffline prometheus.Gauge
 	UnderReplicated, UnderMinISR                      prometheus.Gauge
@@ -185,6 +186,7 @@ func NewMetrics() *Metrics {
 		ClosedForLimit: b.counter("ister_connection_closed_total", "limit"), ClosedForMemory: b.counter("ister_connection_closed_total", "memory"),
 
 		MQTTMessages: b.counters["ister_mqtt_messages_total"],
+		denied:       b.counters["ister_access_denied_total"],
 
 		ReplicasLeader: b.gauge("ister_replica_count", "leader"), ReplicasFollower: b.gauge("ister_replica_count", "follower"),
 		ReplicasOffline: b.gauge("ister_replica_count", "offline"),
@@ -243,8 +245,10 @@ func NewMetrics() *Metrics {
 }
 
 // Handler serves the metrics in the Prometheus text format. A collector that fails is left out of the page.
-func (m *Metrics) Handler() http.Handler {
-	page := promhttp.HandlerFor(m.registry, promhttp.HandlerOpts{ErrorHandling: promhttp.ContinueOnError, ErrorLog: m.guard})
+func (m *Metrics) Handler() http.Handler { return m.handlerOf(m.registry) }
+
+func (m *Metrics) handlerOf(source prometheus.Gatherer) http.Handler {
+	page := promhttp.HandlerFor(source, promhttp.HandlerOpts{ErrorHandling: promhttp.ContinueOnError, ErrorLog: m.guard})
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		m.Guard("dead letters", m.measureDeadLetters)
 		page.ServeHTTP(w, r)

@@ -75,6 +75,10 @@ var Table = []Metric{
 	{Name: "ister_connection_plain_count", Kind: Gauge, Unit: "connections", Help: "open connections of Kafka and admin clients that speak no TLS"},
 	{Name: "ister_certificate_remaining_seconds", Kind: Gauge, Unit: "seconds", Label: "of", IsOpen: true, Help: "how long the node's certificate and that of the CA (node, ca) are good; absent without TLS"},
 	{Name: "ister_connection_closed_total", Kind: Counter, Unit: "connections", Label: "reason", Values: []string{"limit", "memory"}, Help: "connections refused or closed because there were too many, or because their client stalled while others waited for memory"},
+	{
+		Name: "ister_access_denied_total", Kind: Counter, Unit: "denials", Label: "resource", Values: deniedResources,
+		Help: "times that ACLs refused something to a client, on any port; what a list leaves out does not count",
+	},
 
 	{Name: "ister_replica_count", Kind: Gauge, Unit: "replicas", Label: "role", Values: []string{"leader", "follower", "offline"}, Help: "replicas on this node by role"},
 	{Name: "ister_replica_under_replicated_count", Kind: Gauge, Unit: "partitions", Help: "partitions led here whose ISR is smaller than their replica set"},

@@ -10,15 +10,15 @@ import (
 
 // EncodeMessage applies Encode to the strings of a message at any depth, except secrets and map keys. What m shares
 // with others, such as a map or an inner message, is not written to.
-func EncodeMessage(m proto.Message) { mapMessage(m, Encode) }
+func EncodeMessage(m proto.Message) { MapMessage(m, Encode) }
 
 // DecodeMessage undoes EncodeMessage.
-func DecodeMessage(m proto.Message) { mapMessage(m, Decode) }
+func DecodeMessage(m proto.Message) { MapMessage(m, Decode) }
 
 // RepairMessage encodes only what protobuf would refuse, so that a request can name a thing by its bytes as well as
 // by its text.
 func RepairMessage(m proto.Message) {
-	mapMessage(m, func(s string) string {
+	MapMessage(m, func(s string) string {
 		if utf8.ValidString(s) {
 			return s
 		}
@@ -33,7 +33,8 @@ func IsSecret(f protoreflect.FieldDescriptor) bool {
 		(strings.Contains(name, "password") || strings.Contains(name, "secret") || name == "token")
 }
 
-func mapMessage(m proto.Message, f func(string) string) {
+// MapMessage replaces each string of a message, except secrets. It writes to nothing that the message shares.
+func MapMessage(m proto.Message, f func(string) string) {
 	isChanged := false
 	eachString(m.ProtoReflect(), func(s string, _ func(protoreflect.Value)) { isChanged = isChanged || f(s) != s })
 	if !isChanged {

@@ -100,10 +100,12 @@ func (r *request) usersOf(state *registry.State, id int32) ([]registry.Registere
 	if len(all) == 0 {
 		return nil, registry.ErrNoSchema(id)
 	}
+	first := all[0].Subject
 	visible := slices.DeleteFunc(all, func(v registry.Registered) bool { return !r.sees(v.Subject) })
 	if len(visible) > 0 {
 		return visible, nil
 	}
+	_ = r.authorize(access.Describe, first) // It logs the denial.
 	// The refusal names no subject. Otherwise a caller could list the topics that it may not see, by trying one id
 	// after another.
 	return nil, registry.Errorf(statusCodes[http.StatusForbidden],

@@ -138,7 +138,7 @@ func (r *request) deleteModesOfSubjects() error {
 	}
 	subjects := state.SubjectsWithMode()
 	for _, subject := range subjects {
-		if !r.Gateway.Allows(r.x.Caller, access.AlterConfigs, resourceOf(subject)) { // It may not even see the name.
+		if r.authorize(access.AlterConfigs, subject) != nil { // It may not even see the name.
 			return registry.Errorf(statusCodes[http.StatusForbidden],
 				"%s may not alter the configs of every subject that has a mode", r.x.Caller.Principal)
 		}

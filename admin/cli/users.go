@@ -88,6 +88,10 @@ func (a *app) usersAlterCommand() *cobra.Command {
 	passwordFile := ""
 	c := &cobra.Command{
 		Use: "alter NAME", Short: "Change the password or the roles of a user",
+		Long: `Change the password or the roles of a user.
+
+A new password revokes the user's tokens and logins, and ends the connections that used
+them or the old password.`,
 		Example: "  ister admin users alter anna --new-password\n  ister admin users alter anna --grant operator --revoke admin",
 		Args:    oneArgument("NAME", "anna"),
 		RunE: a.run(func(c *call) error {
@@ -112,6 +116,9 @@ func (a *app) usersAlterCommand() *cobra.Command {
 func (a *app) usersDeleteCommand() *cobra.Command {
 	return &cobra.Command{
 		Use: "delete NAME", Short: "Delete a user with its password, roles, tokens and ACLs", Args: oneArgument("NAME", "anna"),
+		Long: `Delete a user with its password, roles, tokens and ACLs.
+
+ACLs that deny stay, since a certificate or an OIDC token may still have that name.`,
 		RunE: a.run(func(c *call) error {
 			return show(c, c.Access.DeleteUser, &adminv1.DeleteUserRequest{Name: names.User(c.args[0])},
 				func(w io.Writer, r *adminv1.DeleteUserResponse) {

@@ -384,18 +384,18 @@ func TestATokenIsAUserToKafkaClients(t *testing.T) {
 	if !has || !scram.Accepts(ScramSHA256, "SECRET") || scram.Accepts(ScramSHA256, text) {
 		t.Errorf("%s: %v %+v", name, has, scram)
 	}
-	if user, until, known := s.Owner(name); user != "anna" || !known || !until.Equal(token.ExpiresAt) {
-		t.Errorf("%s: %s %v %v", name, user, until, known)
+	if user, proof, known := s.ProofOf(name); user != "anna" || !known || !proof.Until.Equal(token.ExpiresAt) {
+		t.Errorf("%s: %s %v %v", name, user, proof.Until, known)
 	}
 	if _, has := s.Credentials(ScramSHA512, name); has || !IsTokenName(name) || LoginName("anna", "hunter-22") != "anna" {
 		t.Error("a token is taken for something else")
 	}
 	delete(s.Tokens, "0a")
-	if _, _, known := s.Owner(name); known {
+	if _, _, known := s.ProofOf(name); known {
 		t.Error("a revoked token is somebody's")
 	}
 	for _, odd := range []string{"", "ister-admin-", "ister-admin", "x"} {
-		if _, _, known := s.Owner(LoginName(odd, odd)); known {
+		if _, _, known := s.ProofOf(LoginName(odd, odd)); known {
 			t.Errorf("%q is somebody", odd)
 		}
 	}

@@ -11,6 +11,7 @@
 //
 // Files: words.go (principals, actions, resources and their texts), rule.go (one row, filters), host.go (its addresses),
 // roles.go (the roles that exist always), state.go (all rows), authorize.go (the decision),
+// proof.go (what a client logged in with, and whether that still holds),
 // first_admin.go (when a new cluster switches authorization on),
 // scram.go and token.go (what logins are checked against), quota.go (limits of clients),
 // subject.go (ACLs for the subjects of certificates), denial.go (what was refused, for the log),

@@ -1,6 +1,7 @@
 package access
 
 import (
+	"bytes"
 	"crypto/hmac"
 	"crypto/pbkdf2"
 	"crypto/sha256"
@@ -114,6 +115,9 @@ func (s Scram) Check(m Mechanism) error {
 	return nil
 }
 
+// Equal reports whether two credentials are the same. Those of one password differ if their salts do.
+func (s Scram) Equal(other Scram) bool { return bytes.Equal(s.StoredKey, other.StoredKey) }
+
 // Accepts reports whether this is the password. It takes as much time for a wrong one.
 func (s Scram) Accepts(m Mechanism, password string) bool {
 	other, err := ScramOfPassword(m, password, s.Salt, s.Iterations)
@@ -124,14 +128,17 @@ func (s Scram) Accepts(m Mechanism, password string) bool {
 // as long as for one who does.
 var nobody = Scram{Salt: make([]byte, 16), Iterations: Iterations, StoredKey: make([]byte, sha256.Size), ServerKey: make([]byte, sha256.Size)}
 
-// acceptsPassword reports whether a user has this password.
+// acceptsPassword reports whether a user has this password for any mechanism. A wrong one takes the same work whichever
+// mechanisms the user has.
 func (s *State) acceptsPassword(name, password string) bool {
-	if u := s.Users[name]; u != nil {
-		for _, m := range Mechanisms {
-			if scram, ok := u.Scram[m]; ok {
-				return scram.Accepts(m, password)
-			}
+	for _, m := range Mechanisms {
+		scram, has := s.Credentials(m, name)
+		if !has || IsTokenName(name) {
+			scram = nobody
+		}
+		if scram.Accepts(m, password) {
+			return true
 		}
 	}
-	return nobody.Accepts(ScramSHA256, password)
+	return false
 }

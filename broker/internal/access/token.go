@@ -36,7 +36,7 @@ func TokenText(id, secret string) string { return tokenPrefix + id + "-" + secre
 // Credentials are what a password is compared with, by the name that a client logs in with: that of a user, or
 // of a token.
 func (s *State) Credentials(m Mechanism, name string) (Scram, bool) {
-	if id, isToken := strings.CutPrefix(name, tokenPrefix); isToken {
+	if id, isToken := cutTokenName(name); isToken {
 		t := s.Tokens[id]
 		if t == nil || m != ScramSHA256 || t.Scram.Iterations == 0 {
 			return Scram{}, false
@@ -51,18 +51,8 @@ func (s *State) Credentials(m Mechanism, name string) (Scram, bool) {
 	return scram, has
 }
 
-// Owner is the user that a name of a login stands for, and until when it is good; zero: for ever. It is false once
-// the user or the token is gone.
-func (s *State) Owner(name string) (user string, until time.Time, known bool) {
-	if id, isToken := strings.CutPrefix(name, tokenPrefix); isToken {
-		t := s.Tokens[id]
-		if t == nil || s.Users[t.User] == nil {
-			return "", time.Time{}, false
-		}
-		return t.User, t.ExpiresAt, true
-	}
-	return name, time.Time{}, s.Users[name] != nil
-}
+// cutTokenName returns the id in the name of a login with a token.
+func cutTokenName(name string) (id string, isToken bool) { return strings.CutPrefix(name, tokenPrefix) }
 
 // IsTokenName reports a name that no user can have, since logins with tokens have such ones.
 func IsTokenName(name string) bool { return strings.HasPrefix(name, tokenPrefix) }

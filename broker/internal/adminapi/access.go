@@ -211,6 +211,7 @@ func (s accessService) AlterUser(ctx context.Context, request *adminv1.AlterUser
 	command := &metadata.ChangeUser{
 		Name: names.User(request.GetName()), Existing: true,
 		Grant: s.roleNames(request.GetGrant()), Revoke: s.roleNames(request.GetRevoke()),
+		By: callerOf(ctx).proof,
 	}
 	for _, role := range command.Revoke { // After a typo, the user would keep the role that was meant.
 		if !slices.Contains(s.backend.Access().Roles(), role) {
@@ -298,6 +299,12 @@ func (s accessService) CreateToken(ctx context.Context, request *adminv1.CreateT
 	if request.GetUser() == "" && who.principal == access.Anonymous {
 		return nil, refusal.New(refusal.LoginRequired, "token", "a token is for a user, and nobody has logged in", "name the user, or log in: `ister admin login NAME`")
 	}
+	isAdmin := s.backend.Access().Authorize(who.principal, who.host, access.Alter, access.AccessPart).Allowed
+	if !who.proof.HasSecret() && !isAdmin {
+		return nil, refusal.New(refusal.NotAuthorized, "token",
+			"a certificate alone makes no token, which would outlive the certificate and its CA",
+			"use the certificate itself, or ask an admin for `ister admin tokens create --user NAME`")
+	}
 	valid := lifetime(request.GetValidSeconds(), loginValid)
 	now := s.now().UTC()
 	random := make([]byte, 24)
@@ -307,11 +314,11 @@ func (s accessService) CreateToken(ctx context.Context, request *adminv1.CreateT
 		return nil, err
 	}
 	token.User, token.CreatedAt, token.ExpiresAt, token.Note = user, now, now.Add(valid), request.GetNote()
-	if !who.until.IsZero() && access.User(user) == who.principal && who.until.Before(token.ExpiresAt) {
-		token.ExpiresAt = who.until
+	if until := who.proof.Until; !until.IsZero() && access.User(user) == who.principal && until.Before(token.ExpiresAt) {
+		token.ExpiresAt = until
 	}
 	out := &adminv1.CreateTokenResponse{Token: text, Info: s.token(&token)}
-	return out, s.propose(ctx, &metadata.CreateToken{Token: token}, out)
+	return out, s.propose(ctx, &metadata.CreateToken{Token: token, By: who.proof}, out)
 }
 
 func (s accessService) token(t *access.Token) *adminv1.Token {

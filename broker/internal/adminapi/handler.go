@@ -273,7 +273,7 @@ func (s *service) intercept(next connect.UnaryFunc) connect.UnaryFunc {
 		}
 		s.note(ctx, request, attempt, response, err)
 		if err == nil {
-			err = errCutShort(ctx, request, began)
+			err = cmp.Or(s.checkAgain(who, request), errCutShort(ctx, request, began))
 		}
 		if err != nil {
 			controller, _ := s.backend.Controller()

@@ -12,6 +12,8 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"connectrpc.com/connect"
+
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/broker/internal/access"
 	"github.com/ister-mq/ister/broker/internal/model"
@@ -41,6 +43,8 @@ type origin struct {
 	shown string
 	// certified is who showed a certificate, or access.Anonymous.
 	certified access.Principal
+	// certificate is that of the connection, which may be another node's.
+	certificate access.Certificate
 	// login is the Authorization header.
 	login string
 	// firstSent is when a request that is marked as a repetition was first sent; zero for any other.
@@ -63,6 +67,12 @@ func originOf(ctx context.Context) origin {
 func (s *service) noteOrigin(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		o := s.readOrigin(r)
+		if err := o.certificate.Check(s.authorities(), time.Now()); err != nil {
+			// The node ends the connection with this answer. The client may have a new certificate, so it is to try again.
+			again := refusal.New(refusal.NodeNotReady, "certificate", refusal.As(err).Message, refusal.As(err).Advice)
+			_ = connect.NewErrorWriter().Write(w, r, connectError(again, model.NoNode)) // the caller is gone if this fails
+			return
+		}
 		o.firstSent = firstSent(r.Header, time.Now())
 		if o.host != access.AnyHost {
 			o.shown = o.host
@@ -81,6 +91,9 @@ func (s *service) readOrigin(r *http.Request) origin {
 	// Browsers send the console's cookie from its own pages only: see CheckHost for those of other sites.
 	if cookie, err := r.Cookie(adminv1.SessionCookie); err == nil && o.login == "" {
 		o.login = "Bearer " + cookie.Value
+	}
+	if r.TLS != nil {
+		o.certificate = access.CertificateOf(r.TLS.VerifiedChains)
 	}
 	id, isCertified := certs.IdentityOf(r.TLS)
 	isForwarded := r.Header.Get(forwardedHeader) != ""
@@ -105,6 +118,14 @@ func (s *service) readOrigin(r *http.Request) origin {
 		o.certified = access.User(id.Name)
 	}
 	return o
+}
+
+// authorities are the trusted CAs in DER. They are nil while the node replays old metadata, which may lack a new CA.
+func (s *service) authorities() [][]byte {
+	if s.backend.RulesAge() != RulesPresent {
+		return nil
+	}
+	return s.backend.Image().Authorities()
 }
 
 // isMember reports whether a certificate is that of a present member of this cluster.
@@ -147,8 +168,8 @@ const tokenWait = 250 * time.Millisecond
 type caller struct {
 	principal access.Principal
 	host      string
-	// until is when the token expires that the caller shows; zero for other logins.
-	until time.Time
+	// proof is the password or the token that the caller shows. noteOrigin has checked its certificate.
+	proof access.Proof
 	// hasPassword reports that the caller has shown the user's password, and not only a token or a certificate.
 	hasPassword bool
 	// client is what the caller says of itself. Nobody checks it.
@@ -199,14 +220,16 @@ func (s *service) byToken(ctx context.Context, c caller, text string) (caller, e
 	if oidc.IsJWT(text) {
 		id, err := s.tokens.Verify(ctx, text, s.backend.Access())
 		if err == nil {
-			c.principal, c.until = id.Principal, id.Expires
+			c.principal, c.proof = id.Principal, access.Proof{Bearer: id, Until: id.Expires}
 		}
 		return c, err
 	}
 	for started := time.Now(); ; {
-		p, token, err := s.backend.Access().ByToken(text, s.now())
+		state := s.backend.Access()
+		p, _, err := state.ByToken(text, s.now())
 		if err == nil {
-			c.principal, c.until = p, token.ExpiresAt
+			c.principal = p
+			_, c.proof, _ = state.ProofOf(access.LoginName(p.Name, text))
 			return c, nil
 		}
 		self, _ := s.backend.Self()
@@ -229,14 +252,24 @@ func (s *service) byPassword(ctx context.Context, c caller, name, password strin
 			return c, err
 		}
 		// The password may be a token, and then the login ends with it.
-		_, c.until, _ = state.Owner(access.LoginName(name, password))
-		c.hasPassword = c.until.IsZero()
+		_, c.proof, _ = state.ProofOf(access.LoginName(name, password))
+		c.hasPassword = c.proof.Until.IsZero()
 		return c, nil
 	case <-ctx.Done():
 		return c, ctx.Err()
 	case <-timeout.C:
 		return c, refusal.New(refusal.Overloaded, "logins", "too many passwords wait to be checked", "try again, or use a token")
 	}
+}
+
+// checkAgain refuses the answer to a read whose caller's login was withdrawn while it waited, as for an operation. The
+// answer to a change is always sent: it may have the caller's own new password.
+func (s *service) checkAgain(c caller, request connect.AnyRequest) error {
+	state := s.backend.Access()
+	if isChange(request) || !state.Enabled {
+		return nil
+	}
+	return c.proof.Check(state, nil, s.now())
 }
 
 type callerKey struct{}

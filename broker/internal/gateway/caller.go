@@ -36,20 +36,14 @@ type Caller struct {
 	Host      string // the IP address, as ACLs name it
 	path      string // of its HTTP request, for the log; "": it is an MQTT client
 
-	isRemote bool          // it is on another machine
-	name     string        // the user or the token of the login; "": neither
-	created  time.Time     // of that user, which tells it from a later one of the same name
-	until    time.Time     // when the login expires; zero: never
-	bearer   oidc.Identity // zero unless the login was by an OIDC issuer's token
+	isRemote bool // it is on another machine
+	proof    access.Proof
 }
-
-// Until is when the login expires; zero: never.
-func (c Caller) Until() time.Time { return c.until }
 
 // WithoutExpiry returns the caller without its expiry. It is for work that was requested while the credentials were
 // valid, and is done later.
 func (c Caller) WithoutExpiry() Caller {
-	c.until = time.Time{}
+	c.proof.Until, c.proof.Certificate.NotAfter = time.Time{}, time.Time{}
 	return c
 }
 
@@ -74,6 +68,9 @@ func (g *Gateway) Authenticate(ctx context.Context, shown Credentials) (Caller, 
 	var err error
 	if shown.Secret != "" {
 		err = g.logIn(ctx, &c, shown, rules)
+	}
+	if shown.TLS != nil {
+		c.proof.Certificate = access.CertificateOf(shown.TLS.VerifiedChains)
 	}
 	if err == nil {
 		return c, g.Check(c)
@@ -107,8 +104,8 @@ func (g *Gateway) logIn(ctx context.Context, c *Caller, shown Credentials, rules
 	case !rules.Enabled && len(rules.Users) == 0 && (!isJWT || g.cfg.Tokens == nil):
 		return nil // An application keeps its credentials when it is pointed at a cluster for development.
 	case isJWT: // As a password, it goes with any user name.
-		c.bearer, err = g.cfg.Tokens.Verify(ctx, shown.Secret, rules)
-		c.Principal, c.until = c.bearer.Principal, c.bearer.Expires
+		bearer, err := g.cfg.Tokens.Verify(ctx, shown.Secret, rules)
+		c.Principal, c.proof = bearer.Principal, access.Proof{Bearer: bearer, Until: bearer.Expires}
 		return err
 	case shown.IsBearer || access.IsTokenName(shown.Secret):
 		rules, err = g.checkToken(ctx, shown, rules)
@@ -118,9 +115,8 @@ func (g *Gateway) logIn(ctx context.Context, c *Caller, shown Credentials, rules
 	if err != nil {
 		return err
 	}
-	c.name = access.LoginName(shown.User, shown.Secret)
-	owner, until, _ := rules.Owner(c.name)
-	c.Principal, c.until, c.created = access.User(owner), until, rules.Users[owner].CreatedAt
+	owner, proof, _ := rules.ProofOf(access.LoginName(shown.User, shown.Secret))
+	c.Principal, c.proof = access.User(owner), proof
 	return nil
 }
 
@@ -149,18 +145,8 @@ func (g *Gateway) Check(c Caller) error {
 }
 
 func (g *Gateway) check(c Caller, rules *access.State) error {
-	if !c.until.IsZero() && !time.Now().Before(c.until) {
-		return refusal.New(refusal.TokenExpired, c.Principal.String(), "the token has expired", "log in again")
-	}
-	if c.bearer.IsWithdrawn() {
-		return refusal.New(refusal.LoginFailed, c.Principal.String(), "the issuer has withdrawn the token's key",
-			"get a new token")
-	}
-	if c.name != "" {
-		if owner, _, isKnown := rules.Owner(c.name); !isKnown || !rules.Users[owner].CreatedAt.Equal(c.created) {
-			return refusal.New(refusal.LoginFailed, c.Principal.String(), "the user or the token was deleted",
-				"log in again")
-		}
+	if err := c.proof.Check(rules, g.Image().Authorities(), time.Now()); err != nil {
+		return err
 	}
 	if c.Principal == access.Anonymous && g.needsLogin(c, rules) {
 		return refusal.New(refusal.LoginRequired, c.Host, "the client has to authenticate",

@@ -18,6 +18,7 @@
 //	topics.go     finding and creating topics
 //	read.go       Intake: what a client sends, in memory of the budget
 //	caller.go     Caller: authentication and ACLs
+//	watch.go      ending idle callers whose credentials are withdrawn
 //	passwords.go  passwords that were checked before
 //	http.go       Exchange: one HTTP request, its memory and its deadlines
 //	conn.go       Conn: Kafka requests to a node

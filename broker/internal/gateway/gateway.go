@@ -66,6 +66,7 @@ type Gateway struct {
 	cfg       Config
 	passwords *passwords
 	strangers atomic.Pointer[strangers]
+	watchers  watchers
 	logged    *rate.Limiter
 	unlogged  atomic.Int64  // refusals since the last that was logged
 	creating  chan struct{} // full while a topic is created

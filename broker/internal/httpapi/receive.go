@@ -101,12 +101,13 @@ func (r *request) receive() (response, error) {
 	return response{http.StatusOK, body}, nil
 }
 
-// poll is Receive until the caller goes away or the node stops.
+// poll is Receive until the caller goes away, its credentials are withdrawn or the node stops.
 func (r *request) poll(in queue.Request) (*queue.Received, error) {
 	r.Metrics.HTTPReceiving.Inc()
 	defer r.Metrics.HTTPReceiving.Dec()
 	ctx, cancel := context.WithCancel(r.http.Context())
 	defer cancel()
+	defer r.Gateway.Watch(r.Caller, func(error) { cancel() })()
 	go func() {
 		select {
 		case <-r.Gateway.Stopping():
@@ -116,7 +117,7 @@ func (r *request) poll(in queue.Request) (*queue.Received, error) {
 	}()
 	got, err := r.Queues.Receive(ctx, in)
 	if err != nil && ctx.Err() != nil {
-		return nil, errStopping // or nobody listens
+		return nil, cmp.Or(r.Gateway.Check(r.Caller), error(errStopping)) // or nobody listens
 	}
 	return got, err
 }

@@ -277,8 +277,8 @@ func (c *connection) dispatch(ctx context.Context, buf *buffer) error {
 		return c.refuse(h, "API or version is not supported")
 	}
 	view := c.backend.View()
-	if c.rules != view.Image.Access {
-		c.follow(view.Image.Access)
+	if c.rules != view.Image.Access || c.security != view.Image.Security {
+		c.follow(view.Image)
 	}
 	if !c.mayAsk(api) {
 		c.discard(buf)
@@ -297,6 +297,10 @@ func (c *connection) dispatch(ctx context.Context, buf *buffer) error {
 	k := c.newCall(buf, h)
 	k.api, k.view = api, view
 	c.presence.identify(k)
+	if api.isChange {
+		c.presence.isChanging.Store(true)
+		defer c.presence.isChanging.Store(false)
+	}
 	if k.limits = c.limitsOf(k); k.limits != nil {
 		k.began = time.Now()
 	}

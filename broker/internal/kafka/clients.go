@@ -70,6 +70,9 @@ type presence struct {
 	who       atomic.Pointer[clientName]
 	finished  atomic.Uint64 // requests that were answered or dropped
 	seen      progress      // by CloseBlocked; guarded by Clients.mu
+
+	proof      atomic.Pointer[access.Proof] // what the client has logged in with; nil: nothing
+	isChanging atomic.Bool                  // the reader is in a request that changes the metadata
 }
 
 const inRequest, isShed = -1, -2

@@ -14,6 +14,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/admission"
 	"github.com/ister-mq/ister/broker/internal/budget"
 	"github.com/ister-mq/ister/broker/internal/dataapi"
+	"github.com/ister-mq/ister/broker/internal/metadata"
 )
 
 const (
@@ -93,6 +94,8 @@ type connection struct {
 	isStranger bool          // the client has to log in before anything else
 	limits     *limits       // of the last request; nil: none
 	since      time.Time     // when the connection began
+	// security is the newest that the login was checked against.
+	security *metadata.Security
 
 	// mutedUntil is the end of the pause that the client has for being above a quota, in Unix nanoseconds; 0: none.
 	mutedUntil atomic.Int64
@@ -204,7 +207,7 @@ func (c *connection) read(ctx context.Context) error {
 	if err := c.meet(ctx); err != nil {
 		return err
 	}
-	c.follow(c.backend.View().Image.Access)
+	c.follow(c.backend.View().Image)
 	for known := false; ; {
 		buf, err := c.readRequest(ctx)
 		if err != nil {

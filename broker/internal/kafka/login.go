@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/ister-mq/ister/broker/internal/access"
-	"github.com/ister-mq/ister/broker/internal/oidc"
+	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/internal/leaf/certs"
 )
 
@@ -29,17 +29,17 @@ const (
 // login is who the client of a connection is. Its reader owns it.
 type login struct {
 	principal access.Principal // access.Anonymous before
-	// name is what the client logged in with: a user, or a token of one; "" with a certificate. Once that is gone, so is the login.
-	name string
-	// created is when the user was made. It tells the user from a later one of the same name.
-	created time.Time
-	// bearer is the token of an OIDC issuer that the client logged in with, if it did. No user need exist for it, so name is "".
-	bearer oidc.Identity
+	// proof is what the client logged in with. presence has a copy, for other goroutines.
+	proof access.Proof
+	// isWithdrawn is what proof.Check said of the rules and the CAs that the connection last followed.
+	isWithdrawn bool
 	// expires is when the client has to log in again (KIP-368); zero: never.
 	expires time.Time
 	isTLS   bool
 
 	exchange exchange // under way; nil: none
+	// checkedBy has the credentials that the exchange compares the client's secret with.
+	checkedBy *access.State
 	// isRaw: the client has begun as older ones do, with a handshake of version 0. What follows are not requests but the
 	// messages of the mechanism.
 	isRaw bool
@@ -62,6 +62,7 @@ func (c *connection) meet(ctx context.Context) error {
 		return fmt.Errorf("TLS handshake: %w", err)
 	}
 	state := secure.ConnectionState()
+	c.prove(access.Proof{Certificate: access.CertificateOf(state.VerifiedChains)})
 	id, isKnown := certs.IdentityOf(&state)
 	// A certificate that was made for one cluster says nothing to another.
 	if isKnown && id.Role == certs.RoleClient && (id.Cluster == "" || id.Cluster == string(c.backend.View().Image.Cluster)) {
@@ -70,13 +71,17 @@ func (c *connection) meet(ctx context.Context) error {
 	return nil
 }
 
-// follow takes over new rules or a new login. Rights and limits depend on both.
-func (c *connection) follow(rules *access.State) {
-	c.rules, c.guard, c.limits = rules, nil, nil
-	owner, _, known := rules.Owner(c.login.name)
-	if c.login.name != "" && (!known || !rules.Users[owner].CreatedAt.Equal(c.login.created)) {
-		c.login.principal, c.login.name = access.Anonymous, ""
-	}
+// prove notes what the client has logged in with.
+func (c *connection) prove(proof access.Proof) {
+	c.login.proof = proof
+	c.presence.proof.Store(&proof)
+}
+
+// follow takes over new rules, new CAs or a new login. Rights and limits depend on them.
+func (c *connection) follow(im *metadata.Image) {
+	rules := im.Access
+	c.rules, c.security, c.guard, c.limits = rules, im.Security, nil, nil
+	c.login.isWithdrawn = c.login.proof.Check(rules, im.Authorities(), time.Now()) != nil
 	if rules.Enabled {
 		c.guard = &guard{
 			state: rules, principal: c.login.principal, host: hostOf(c.nc.RemoteAddr().String()), creates: c.cfg.AutoCreateTopics,
@@ -112,9 +117,40 @@ type strangers struct {
 	areAdmitted bool
 }
 
+// holds is the part of proof.Check that each request pays for. The rest can change only with the metadata, so follow
+// has checked it.
+func (l *login) holds(requestAt time.Time) bool {
+	if l.isWithdrawn || l.proof.Certificate.IsExpired(requestAt) {
+		return false
+	}
+	if l.proof.Bearer != nil && l.proof.Bearer.IsWithdrawn() {
+		return false
+	}
+	return l.expires.IsZero() || time.Now().Before(l.expires)
+}
+
+// EndWithdrawn closes the connections whose login has expired or was withdrawn, and ends their long polls.
+func (c *Clients) EndWithdrawn() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	now := time.Now()
+	for p := range c.open {
+		proof := p.proof.Load()
+		// A client that changes its own password must get the answer. The next call closes its connection.
+		if proof == nil || p.isChanging.Load() {
+			continue
+		}
+		// The image is read after the proof, so it is not older than the one that the login was checked against.
+		im := p.connection.backend.View().Image
+		if err := proof.Check(im.Access, im.Authorities(), now); err != nil {
+			p.stop(err)
+		}
+	}
+}
+
 // mayAsk reports whether the client may use an API before it logs in, or logs in again.
 func (c *connection) mayAsk(a *api) bool {
-	if !c.isStranger && (c.login.expires.IsZero() || time.Now().Before(c.login.expires) && !c.login.bearer.IsWithdrawn()) {
+	if !c.isStranger && c.login.holds(c.requestAt) {
 		return true
 	}
 	if c.isStranger && time.Since(c.since) >= loginTimeout {

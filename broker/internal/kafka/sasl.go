@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/ister-mq/ister/broker/internal/access"
-	"github.com/ister-mq/ister/broker/internal/oidc"
 	"github.com/ister-mq/ister/internal/leaf/sleep"
 )
 
@@ -70,22 +69,25 @@ func (c *connection) proceed(ctx context.Context, message []byte) ([]byte, error
 	if err == nil && user == "" {
 		return answer, nil
 	}
-	var bearer oidc.Identity
-	rules, name := c.backend.View().Image.Access, user
-	owner, until, isKnown := rules.Owner(user)
+	owner, proof, isKnown := user, access.Proof{}, true
 	if e, isBearer := c.login.exchange.(*bearerExchange); isBearer {
-		bearer, name, until, isKnown = e.identity, "", e.identity.Expires, true
+		proof = access.Proof{Bearer: e.identity, Until: e.identity.Expires}
+	} else if err == nil {
+		owner, proof, isKnown = c.login.checkedBy.ProofOf(user)
 	}
-	c.login.exchange = nil
-	principal := access.User(owner)
+	c.login.exchange, c.login.checkedBy = nil, nil
+	proof.Certificate = c.login.proof.Certificate
+	principal, until, im := access.User(owner), proof.Until, c.backend.View().Image
 	switch {
 	case err != nil:
 	case !isKnown:
 		err = errLogin
 	case !until.IsZero() && !time.Now().Before(until):
 		err = errors.New("the token has expired: log in again")
-	case (c.login.name != "" || c.login.bearer != oidc.Identity{}) && c.login.principal != principal:
+	case c.login.proof.HasSecret() && c.login.principal != principal:
 		err = fmt.Errorf("%s cannot become %s on the same connection", c.login.principal, principal)
+	default: // The password may have changed between the two messages of SCRAM.
+		err = proof.Check(im.Access, im.Authorities(), time.Now())
 	}
 	if err != nil {
 		if _, isLogged := err.(loggedError); !isLogged {
@@ -97,14 +99,12 @@ func (c *connection) proceed(ctx context.Context, message []byte) ([]byte, error
 		}
 		return nil, err
 	}
-	c.login.principal, c.login.name, c.login.isRaw, c.login.expires = principal, name, false, until
-	if c.login.bearer = bearer; name != "" {
-		c.login.created = rules.Users[owner].CreatedAt
-	}
+	c.login.principal, c.login.isRaw, c.login.expires = principal, false, until
+	c.prove(proof)
 	if c.cfg.LoginMax > 0 && (until.IsZero() || time.Until(until) > c.cfg.LoginMax) {
 		c.login.expires = time.Now().Add(c.cfg.LoginMax)
 	}
-	c.follow(rules)
+	c.follow(im)
 	return answer, nil
 }
 
@@ -127,7 +127,10 @@ func (e plainExchange) next(ctx context.Context, message []byte) ([]byte, string
 	}
 	// It takes some milliseconds of a processor on purpose, so that such logins wait for each other.
 	var wrong error
-	err := e.c.alone(ctx, largeBytes, func() { _, wrong = e.c.backend.View().Image.Access.Login(user, password, time.Now()) })
+	err := e.c.alone(ctx, largeBytes, func() {
+		e.c.login.checkedBy = e.c.backend.View().Image.Access
+		_, wrong = e.c.login.checkedBy.Login(user, password, time.Now())
+	})
 	if err == nil && wrong != nil {
 		err = errLogin
 	}

@@ -111,6 +111,7 @@ func (e *scramExchange) sign(key []byte, text string) []byte {
 // credentials are what a user's password is compared with. For one that does not exist they look as real, and match nothing.
 func (c *connection) credentials(m access.Mechanism, user string) access.Scram {
 	rules := c.backend.View().Image.Access
+	c.login.checkedBy = rules
 	if s, has := rules.Credentials(m, user); has {
 		return s
 	}

@@ -92,6 +92,9 @@ func (k *Keyring) Accept(ctx context.Context, c net.Conn) (net.Conn, *certs.Iden
 	}
 	state := t.ConnectionState()
 	id, err := k.verify(state.PeerCertificates, x509.ExtKeyUsageClientAuth)
+	if watched, ok := c.(interface{ Certified(*x509.Certificate) }); ok && len(state.PeerCertificates) > 0 {
+		watched.Certified(state.PeerCertificates[0])
+	}
 	return t, &id, err
 }
 

@@ -53,7 +53,7 @@ func (c *ChangeRules) decide(im *Image, _ Env) (Decision, error) {
 }
 
 // ChangeUser changes credentials and roles of a user, and makes the user when there is none. A user that is
-// left with neither is forgotten.
+// left with neither is forgotten. When a credential is replaced or deleted, the user's tokens are revoked.
 type ChangeUser struct {
 	Name string `json:"name"`
 	// New refuses a user that exists, Existing one that does not.
@@ -64,14 +64,20 @@ type ChangeUser struct {
 	Delete []access.Mechanism                `json:"delete,omitempty"` // refused for one that the user lacks
 	Grant  []string                          `json:"grant,omitempty"`  // roles
 	Revoke []string                          `json:"revoke,omitempty"`
+
+	// By is as for CreateToken.
+	By access.Proof `json:"-"`
 }
 
 func (c *ChangeUser) decide(im *Image, env Env) (Decision, error) {
+	if err := c.By.Check(im.Access, im.Authorities(), env.Now); err != nil {
+		return Decision{}, err
+	}
 	return im.decideAccess(im.changeUser(c, env.Now))
 }
 
-// RemoveUser ends a user with its credentials, roles, tokens and rules, so that a later user of the same
-// name has none of them.
+// RemoveUser ends a user with its credentials, roles, tokens and the ACLs that allow it something, so that a later user
+// of the same name has none of them. ACLs that deny stay, since a certificate or an OIDC token may still have that name.
 type RemoveUser struct {
 	Name string `json:"name"`
 }
@@ -83,9 +89,15 @@ func (c *RemoveUser) decide(im *Image, _ Env) (Decision, error) {
 // CreateToken makes a login of the admin API. Its hash is given, its secret is nowhere.
 type CreateToken struct {
 	Token access.Token `json:"token"`
+	// By is what the caller has logged in with. It is checked again here, or a request that was admitted just before a
+	// password changed would make a token that outlives the change. The admin API runs on the controller, so it is not sent.
+	By access.Proof `json:"-"`
 }
 
 func (c *CreateToken) decide(im *Image, env Env) (Decision, error) {
+	if err := c.By.Check(im.Access, im.Authorities(), env.Now); err != nil {
+		return Decision{}, err
+	}
 	return im.decideAccess(im.createToken(c, env.Now))
 }
 
@@ -329,6 +341,10 @@ func (im *Image) changeUser(c *ChangeUser, now time.Time) ([]Record, error) {
 		}
 		delete(changed.Scram, m)
 	}
+	if replacesPassword(changed.Scram, c.Set) {
+		// Kafka's tools set one mechanism at a time, and the others would go on accepting the old password.
+		clear(changed.Scram)
+	}
 	for _, m := range sortedMechanisms(c.Set) {
 		if err := c.Set[m].Check(m); err != nil {
 			return nil, err
@@ -347,7 +363,20 @@ func (im *Image) changeUser(c *ChangeUser, now time.Time) ([]Record, error) {
 	if len(changed.Scram) == 0 && len(changed.Roles) == 0 && len(c.Delete) > 0 {
 		return append(im.tokensOf(c.Name), &UserRemoved{Name: c.Name}), nil
 	}
+	if old != nil && !changed.KeepsPasswordsOf(old) {
+		return append(im.tokensOf(c.Name), &UserChanged{User: &changed}), nil
+	}
 	return []Record{&UserChanged{User: &changed}}, nil
+}
+
+// replacesPassword reports whether set has another credential for a mechanism that has one.
+func replacesPassword(old, set map[access.Mechanism]access.Scram) bool {
+	for m, scram := range set {
+		if before, has := old[m]; has && !before.Equal(scram) {
+			return true
+		}
+	}
+	return false
 }
 
 func sortedMechanisms(m map[access.Mechanism]access.Scram) []access.Mechanism {
@@ -389,7 +418,7 @@ func (im *Image) removeUser(c *RemoveUser) ([]Record, error) {
 	}
 	named := access.Everything
 	of := access.User(c.Name)
-	named.Principal = &of
+	named.Principal, named.Effect = &of, access.Allow
 	rules := im.Access.Rules(named)
 	out := im.tokensOf(c.Name)
 	if len(rules) > 0 {

@@ -40,6 +40,14 @@ type Security struct {
 	Next bool `json:"next,omitempty"`
 }
 
+// Authorities are the trusted CAs in DER; nil in a cluster without TLS.
+func (im *Image) Authorities() [][]byte {
+	if im.Security == nil {
+		return nil
+	}
+	return im.Security.Authorities
+}
+
 // Rotated is the next step towards another CA: all trust it beside the old one; it signs; the
 // old one counts no more. Fresh is the new CA, which the first step needs.
 func (s *Security) Rotated(fresh []byte) *Security {

@@ -120,10 +120,7 @@ func (c *session) serve(ctx, serving context.Context) {
 
 // run serves an accepted connection until its reader has stopped and all messages have their result.
 func (c *session) run(ctx context.Context) {
-	if until := c.caller.Until(); !until.IsZero() {
-		expired := passingf(notAuthorized, "the token has expired: connect again with a new one")
-		defer time.AfterFunc(time.Until(until), func() { c.stop(expired) }).Stop()
-	}
+	defer c.cfg.Gateway.Watch(c.caller, func(err error) { c.stop(failureOf(err)) })()
 	var writer sync.WaitGroup
 	// Messages that were read are finished even after the connection has ended, until the gateway closes.
 	writer.Go(func() { c.acknowledge(context.WithoutCancel(ctx)) })

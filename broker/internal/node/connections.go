@@ -2,12 +2,15 @@ package node
 
 import (
 	"cmp"
+	"crypto/x509"
 	"log/slog"
 	"net"
 	"net/netip"
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/ister-mq/ister/broker/internal/access"
 )
 
 // limits bound the connections of one listener.
@@ -227,6 +230,9 @@ type limitedConn struct {
 	pinned      atomic.Bool // it never gives way
 	busy        atomic.Bool // an HTTP request is being answered
 	secured     bool        // it speaks TLS; guarded by the listener's mu
+	// What the other end has shown, as an HTTP client or as a node; see withdrawal.go.
+	certificate     atomic.Pointer[access.Certificate]
+	nodeCertificate atomic.Pointer[x509.Certificate]
 }
 
 // Secured is called when the client turns out to speak TLS.

@@ -20,6 +20,7 @@
 //	connections.go     limits on the connections of a port
 //	clients.go         the clients that a drained node sheds or still has
 //	secure.go          certificates, and who may connect without TLS
+//	withdrawal.go      ending the connections whose password, token or certificate is withdrawn
 //	oidc.go            the settings and the keys of an OIDC issuer
 //	lock.go            taking the data directory
 //	files.go           writing its lost files again, or telling health that it cannot

@@ -1,6 +1,7 @@
 package peer
 
 import (
+	"crypto/x509"
 	"errors"
 	"io"
 	"net"
@@ -53,6 +54,13 @@ func (p *prompt) SyscallConn() (syscall.RawConn, error) { return p.raw, nil }
 func (p *prompt) Secured() {
 	if counted, ok := p.Conn.(interface{ Secured() }); ok {
 		counted.Secured()
+	}
+}
+
+// Certified passes the caller's certificate on, so that the connection is closed when its CA is replaced.
+func (p *prompt) Certified(leaf *x509.Certificate) {
+	if watched, ok := p.Conn.(interface{ Certified(*x509.Certificate) }); ok {
+		watched.Certified(leaf)
 	}
 }
 

@@ -1,6 +1,7 @@
 package verb
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -176,7 +177,15 @@ func accessPassword(ctx context.Context, env *Env, in accessPasswordInputs) (acc
 	if err != nil {
 		return out, err
 	}
-	c, err := kgo.NewClient(append(env.stranger(), kgo.SASL(scram.Auth{User: user, Pass: made.GetPassword()}.AsSha256Mechanism()), kgo.RecordDeliveryTimeout(tryTimeout))...)
+	// The change ends the client's connections. It connects again with the new password, as soon as that is known.
+	var changing sync.Mutex // guards password
+	password := made.GetPassword()
+	login := scram.Sha256(func(context.Context) (scram.Auth, error) {
+		changing.Lock()
+		defer changing.Unlock()
+		return scram.Auth{User: user, Pass: password}, nil
+	})
+	c, err := kgo.NewClient(append(env.stranger(), kgo.SASL(login), kgo.RecordDeliveryTimeout(tryTimeout))...)
 	if err != nil {
 		return out, err
 	}
@@ -200,7 +209,10 @@ func accessPassword(ctx context.Context, env *Env, in accessPasswordInputs) (acc
 	write()
 	var load sync.WaitGroup
 	load.Go(write) // while the password changes
+	changing.Lock()
 	changed, err := root.Access.AlterUser(ctx, &adminv1.AlterUserRequest{Name: user, NewPassword: true})
+	password = cmp.Or(changed.GetPassword(), password)
+	changing.Unlock()
 	load.Wait()
 	if err != nil {
 		return out, err

@@ -84,7 +84,7 @@ func (a *answers) update(now look, plan Plan) {
 	for ordinal, pod := range now.pods {
 		there[pod.GetUID()] = true
 		// A pod that was not ending at this look may be told to end because the number has been lowered since.
-		comesBack := ordinal < now.Wanted && pod.GetDeletionTimestamp() != nil
+		comesBack := now.wants(ordinal) && pod.GetDeletionTimestamp() != nil
 		v := verdict{Go: a.gone[pod.GetUID()], Leaves: !comesBack, Why: plan.Waits[ordinal]}
 		for _, action := range plan.Actions {
 			if action.Do == LetGo && action.Ordinal == ordinal {

@@ -128,6 +128,15 @@ func (b *beginning) look(ctx context.Context) (Start, []byte, error) {
 			s.Others = true
 		}
 	}
+	if !s.Member && !s.Others { // Only a new cluster needs to know its first pod.
+		set, err := b.kube.in(statefulSets).Get(ctx, b.set, metav1.GetOptions{})
+		if err != nil {
+			return s, nil, fmt.Errorf("read StatefulSet %s: %w", b.set, err)
+		}
+		if s.First, err = firstOrdinal(set); err != nil {
+			return s, nil, err
+		}
+	}
 	token, err := b.kube.secret(ctx, b.joinSecret, tokenKey)
 	s.Token = token != nil
 	return s, token, err

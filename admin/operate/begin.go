@@ -3,6 +3,8 @@ package operate
 // Start is what a broker's pod knows before its broker starts.
 type Start struct {
 	Ordinal int
+	// First is the ordinal of the StatefulSet's first pod.
+	First int
 	// Volume is the mark on the volume itself; nil: the volume is empty.
 	Volume *Mark
 	// Claim is the mark that the volume claim remembers; "" when no broker has started on it.
@@ -51,7 +53,7 @@ func Begin(s Start) (Role, string) {
 		return Joins, "there is a cluster"
 	case s.Others:
 		return Waits, "the operator has not made a join token yet"
-	case s.Ordinal != 0:
+	case s.Ordinal != s.First:
 		return Waits, "the first broker forms the cluster"
 	}
 	return Forms, "no volume has seen a broker yet"

@@ -11,6 +11,8 @@ type View struct {
 	// Wanted is the StatefulSet's number of replicas. Ending: the StatefulSet itself is being deleted.
 	Wanted int
 	Ending bool
+	// First is the ordinal of the first wanted pod, which is spec.ordinals.start.
+	First  int
 	Pods   []Pod
 	Claims []Claim
 	// Brokers are the members of the cluster, nil when it does not answer.
@@ -20,6 +22,9 @@ type View struct {
 	// KeepVolumes leaves the volumes of brokers that were taken out.
 	KeepVolumes bool
 }
+
+// wants reports whether the StatefulSet wants the pod of an ordinal.
+func (v View) wants(ordinal int) bool { return ordinal >= v.First && ordinal < v.First+v.Wanted }
 
 // Pod is one pod of the StatefulSet.
 type Pod struct {
@@ -151,7 +156,7 @@ func (n *next) claim(ordinal int) Claim {
 // stay lets pods go that come back, one after the other, while all others serve and every copy is in sync.
 func (n *next) stay() {
 	for _, p := range n.Pods {
-		if !p.Asks || p.LetGo || p.Ordinal >= n.Wanted {
+		if !p.Asks || p.LetGo || !n.wants(p.Ordinal) {
 			continue
 		}
 		switch away := n.away(p.Ordinal); {
@@ -175,7 +180,7 @@ func (n *next) stay() {
 
 // away names another broker that is to stay and does not serve at present.
 func (n *next) away(except int) string {
-	for ordinal := range n.Wanted {
+	for ordinal := n.First; n.wants(ordinal); ordinal++ {
 		if ordinal == except {
 			continue
 		}
@@ -206,12 +211,12 @@ func (n *next) leave() {
 		}
 	}
 	for _, c := range n.Claims {
-		if b := n.broker(c.Node); c.Ordinal >= n.Wanted && b != nil && !b.Leaving {
+		if b := n.broker(c.Node); !n.wants(c.Ordinal) && b != nil && !b.Leaving {
 			n.do(Decommission, c.Ordinal, c.Node, "%d brokers are wanted", n.Wanted)
 		}
 	}
 	for _, p := range n.Pods {
-		if !p.Asks || p.LetGo || p.Ordinal < n.Wanted {
+		if !p.Asks || p.LetGo || n.wants(p.Ordinal) {
 			continue
 		}
 		c := n.claim(p.Ordinal)
@@ -238,14 +243,14 @@ func (n *next) tidy() {
 		p := n.pod(c.Ordinal)
 		switch {
 		case !c.Leaving:
-		case !c.Removed && c.Ordinal < n.Wanted && n.broker(c.Node) != nil:
+		case !c.Removed && n.wants(c.Ordinal) && n.broker(c.Node) != nil:
 			n.do(TakeBack, c.Ordinal, c.Node, "%d brokers are wanted again", n.Wanted)
 		case !c.Removed || n.KeepVolumes:
 		case !c.Emptied:
 			n.plan.Kept = append(n.plan.Kept, c)
 		case p == nil:
 			n.do(DeleteClaim, c.Ordinal, c.Node, "its broker was taken out in order")
-		case c.Ordinal < n.Wanted && !p.Ending:
+		case n.wants(c.Ordinal) && !p.Ending:
 			n.do(DeleteClaim, c.Ordinal, c.Node, "its broker was taken out, and a new one is wanted in its pod")
 		}
 	}

@@ -151,6 +151,9 @@ func (o *operator) look(ctx context.Context) (look, error) {
 			return now, fmt.Errorf("StatefulSet %s has no number of replicas", o.set)
 		}
 		now.Wanted = int(wanted)
+		if now.First, err = firstOrdinal(set); err != nil {
+			return now, err
+		}
 	}
 	podList, err := o.kube.in(pods).List(ctx, labelled(now.set, "spec", "selector", "matchLabels"))
 	if err != nil {
@@ -179,6 +182,15 @@ func (o *operator) look(ctx context.Context) (look, error) {
 		o.readCluster(ctx, &now, addresses)
 	}
 	return now, nil
+}
+
+// firstOrdinal is the ordinal of the first pod that a StatefulSet wants.
+func firstOrdinal(set *unstructured.Unstructured) (int, error) {
+	first, _, err := unstructured.NestedInt64(set.Object, "spec", "ordinals", "start")
+	if err != nil {
+		return 0, fmt.Errorf("read StatefulSet %s: %w", set.GetName(), err)
+	}
+	return int(first), nil
 }
 
 // labelled asks only for objects with the labels that are written there, and not for all of the namespace.
@@ -249,7 +261,8 @@ func (o *operator) readCluster(ctx context.Context, now *look, addresses map[int
 func (o *operator) takeAll(ctx context.Context, now look, actions []Action) (failures []error) {
 	var surplus []Action
 	for _, a := range actions {
-		if a.Do == Decommission && a.Ordinal >= now.Wanted {
+		hasPod := a.Ordinal >= 0
+		if a.Do == Decommission && hasPod && !now.wants(a.Ordinal) {
 			surplus = append(surplus, a)
 		} else if err := o.take(ctx, now, a); err != nil {
 			failures = append(failures, fmt.Errorf("%s: %w", a, err))

@@ -28,6 +28,7 @@ func newKubernetes(t *testing.T) *kubernetes {
 		}
 		objects = append(objects, &unstructured.Unstructured{Object: o})
 	}
+	object("StatefulSet", "ister", map[string]any{"apiVersion": "apps/v1", "spec": map[string]any{"replicas": int64(3)}})
 	for ordinal := range 3 {
 		object("PersistentVolumeClaim", fmt.Sprintf("data-ister-%d", ordinal), nil)
 	}
@@ -35,7 +36,9 @@ func newKubernetes(t *testing.T) *kubernetes {
 	objects = append(objects, &unstructured.Unstructured{Object: map[string]any{
 		"apiVersion": "v1", "kind": "Node", "metadata": map[string]any{"name": "m1", "labels": map[string]any{zoneLabel: "north"}},
 	}})
-	kinds := map[schema.GroupVersionResource]string{claims: "PersistentVolumeClaimList", secrets: "SecretList", machines: "NodeList"}
+	kinds := map[schema.GroupVersionResource]string{
+		claims: "PersistentVolumeClaimList", secrets: "SecretList", machines: "NodeList", pods: "PodList",
+	}
 	return &kubernetes{client: fake.NewSimpleDynamicClientWithCustomListKinds(runtime.NewScheme(), kinds, objects...), namespace: "apps"}
 }
 

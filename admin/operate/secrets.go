@@ -2,7 +2,9 @@ package operate
 
 import (
 	"context"
+	"crypto/x509"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -121,13 +123,13 @@ func (o *operator) readAuthority(ctx context.Context) error {
 			return fmt.Errorf("write Secret %s: %w", name, err)
 		}
 	}
-	found, err := certs.DecodeAuthorities(text)
+	authority, err := certs.DecodeAuthority(text)
 	if err != nil {
 		return fmt.Errorf("read Secret %s: %w", name, err)
 	}
-	public, err := certs.Encode(nil, found[0].Certificate)
+	public, err := o.publicChain(ctx, name, authority)
 	if err != nil {
-		return fmt.Errorf("read Secret %s: %w", name, err)
+		return err
 	}
 	// For clients and Prometheus, which must not see the key.
 	err = o.kube.keep(ctx, configMaps, map[string]any{
@@ -137,6 +139,23 @@ func (o *operator) readAuthority(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	o.access.authority = found[0]
+	o.access.authority = authority
 	return nil
+}
+
+// publicChain returns the CA and those above it as PEM, since OpenSSL trusts no chain without its root. cert-manager
+// keeps the root apart from the chain, under the Secret's key ca.crt.
+func (o *operator) publicChain(ctx context.Context, secret string, authority *certs.Authority) ([]byte, error) {
+	text, err := o.kube.secret(ctx, secret, "ca.crt")
+	if err != nil {
+		return nil, err
+	}
+	var roots []*x509.Certificate
+	if len(text) > 0 {
+		if _, roots, err = certs.Decode(text); err != nil {
+			return nil, fmt.Errorf("read ca.crt of Secret %s: %w", secret, err)
+		}
+	}
+	issuers := certs.Issuers(authority.Certificate, slices.Concat(authority.Issuers, roots))
+	return certs.Encode(nil, append([]*x509.Certificate{authority.Certificate}, issuers...)...)
 }

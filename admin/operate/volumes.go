@@ -35,7 +35,7 @@ func (o *operator) growVolumes(ctx context.Context, now look) {
 		phase, _, _ := unstructured.NestedString(claim.Object, "status", "phase")
 		size, err := resource.ParseQuantity(asked)
 		// Kubernetes resizes bound claims only.
-		if err != nil || size.Cmp(wanted) >= 0 || phase != "Bound" || ordinal >= now.Wanted {
+		if err != nil || size.Cmp(wanted) >= 0 || phase != "Bound" || !now.wants(ordinal) {
 			continue
 		}
 		if err = unstructured.SetNestedField(claim.Object, text, path...); err == nil {

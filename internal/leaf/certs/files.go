@@ -168,16 +168,25 @@ func readAll(name string) ([]byte, error) {
 	return text, err
 }
 
-// ReadAuthority reads the CA of a file that signs: the first with a key, else the first that has signed no other. The
-// CAs above it may come in any order.
+// ReadAuthority is DecodeAuthority for a file.
 func ReadAuthority(name string) (*Authority, error) {
 	text, err := readAll(name)
 	if err != nil {
 		return nil, err
 	}
-	found, err := DecodeAuthorities(text)
+	a, err := DecodeAuthority(text)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
+	}
+	return a, nil
+}
+
+// DecodeAuthority reads the CA that signs: the first with a key, else the first that has signed no other. The CAs
+// above it may come in any order.
+func DecodeAuthority(text []byte) (*Authority, error) {
+	found, err := DecodeAuthorities(text)
+	if err != nil {
+		return nil, err
 	}
 	bundle := xslices.Map(found, func(a *Authority) *x509.Certificate { return a.Certificate })
 	at := slices.IndexFunc(found, func(a *Authority) bool { return a.Key != nil })

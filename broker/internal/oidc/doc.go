@@ -10,6 +10,7 @@
 //   - A fetch that fails leaves the keys as they were.
 //   - A key of the set is used, or the log says why not.
 //   - A JWT that says it is something other than a bearer token is refused.
+//   - The token of the broker's own pod goes to the pod's API server, and nowhere else.
 //   - No error and no line of the log has a token.
 //
 // Files:
@@ -20,5 +21,6 @@
 //	kind.go      JWTs that are no bearer tokens
 //	keyset.go    an issuer's keys, and when they are fetched
 //	fetch.go     discovery, and reading a key set from a URL or a file
+//	pod.go       the keys of the Kubernetes cluster that the broker runs in
 //	jwk.go       the keys in such a set
 package oidc

@@ -45,6 +45,24 @@ func (s *source) fetch(ctx context.Context) ([]*key, error) {
 	if name, isFile := s.config.file(); isFile {
 		return readKeys(name)
 	}
+	token, isOwnCluster := podToken(s.config.Issuer)
+	if !isOwnCluster || s.config.JWKS != "" {
+		return s.fetchPublished(ctx)
+	}
+	keys, apiErr := fetchFromAPIServer(ctx, token)
+	if apiErr == nil {
+		return keys, nil
+	}
+	// A managed cluster also publishes its keys at the issuer's URL.
+	keys, err := s.fetchPublished(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("the Kubernetes API: %w; %w", apiErr, err)
+	}
+	return keys, nil
+}
+
+// fetchPublished fetches the key set without credentials.
+func (s *source) fetchPublished(ctx context.Context) ([]*key, error) {
 	client, err := s.client()
 	if err != nil {
 		return nil, err
@@ -94,15 +112,9 @@ func (s *source) discover(ctx context.Context, client *http.Client) (string, err
 
 // client is made for each fetch, so that a renewed CA file needs no restart.
 func (s *source) client() (*http.Client, error) {
-	trust := &tls.Config{MinVersion: tls.VersionTLS12}
-	if name := s.config.CAFile; name != "" {
-		pem, err := userinput.ReadFile(name, documentBytesMax)
-		if err != nil {
-			return nil, err
-		}
-		if trust.RootCAs = x509.NewCertPool(); !trust.RootCAs.AppendCertsFromPEM(pem) {
-			return nil, fmt.Errorf("%s has no certificate in PEM", name)
-		}
+	trust, err := trusting(s.config.CAFile)
+	if err != nil {
+		return nil, err
 	}
 	return &http.Client{
 		Transport: &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: trust, DisableKeepAlives: true},
@@ -115,11 +127,31 @@ func (s *source) client() (*http.Client, error) {
 	}, nil
 }
 
+// trusting trusts the CAs of a file, or those of the machine if the name is "".
+func trusting(name string) (*tls.Config, error) {
+	trust := &tls.Config{MinVersion: tls.VersionTLS12}
+	if name == "" {
+		return trust, nil
+	}
+	pem, err := userinput.ReadFile(name, documentBytesMax)
+	if err != nil {
+		return nil, err
+	}
+	if trust.RootCAs = x509.NewCertPool(); !trust.RootCAs.AppendCertsFromPEM(pem) {
+		return nil, fmt.Errorf("%s has no certificate in PEM", name)
+	}
+	return trust, nil
+}
+
 func get(ctx context.Context, client *http.Client, location string) ([]byte, error) {
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, location, nil)
 	if err != nil {
 		return nil, err
 	}
+	return download(client, request)
+}
+
+func download(client *http.Client, request *http.Request) ([]byte, error) {
 	response, err := client.Do(request)
 	if err != nil {
 		return nil, err

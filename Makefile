@@ -172,7 +172,7 @@ kubernetes: build ## run kubernetes-scale on a real Kubernetes from conda-forge 
 	deploy/kubetest/cluster.sh with bin/kubernetes/ister_0.0.0-test_*.oci.tar \
 	  bin/scenario run kubernetes-scale --setup kubernetes --image localhost/ister:0.0.0-test
 	deploy/kubetest/cluster.sh with bin/kubernetes/ister_0.0.0-test_*.oci.tar \
-	  $(MAKE) setup-kubernetes IMAGE=localhost/ister:0.0.0-test
+	  sh -c '$(MAKE) setup-kubernetes IMAGE=localhost/ister:0.0.0-test && deploy/kubetest/size.sh'
 
 .PHONY: browser
 browser: build browser-report ## the console and report.html in headless Chromium (needs chromium)

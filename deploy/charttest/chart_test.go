@@ -13,6 +13,7 @@ import (
 	"strings"
 	"testing"
 
+	admissionv1 "k8s.io/api/admissionregistration/v1"
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	networkingv1 "k8s.io/api/networking/v1"
@@ -52,6 +53,7 @@ var sets = map[string]string{
 		podAnnotations: {a: b}, storage: {className: fast, size: 2Ti, deleteRetired: false}, image: {repository: registry.example.com/ister, tag: "9.9", pullSecrets: [{name: pull}]}}`,
 	"a bucket": `{remoteStore: {location: "s3://records/shop?endpoint=minio:9000&region=r", credentialsSecret: "2026",
 		caSecret: "true", serviceAccountAnnotations: {eks.amazonaws.com/role-arn: "arn:aws:iam::1:role/ister"}}}`,
+	"an issuer's CA":  `{oidc: {caSecret: "2026"}, settings: {oidc_issuer: "https://id.example", oidc_audience: ister}}`,
 	"a shared volume": `{remoteStore: {existingClaim: "no"}}`,
 	"closed by hand": `{logins: {enabled: false}, operator: {tokenSecret: operator-login},
 		waits: {restart: 30m, leave: 72h}}`,
@@ -130,6 +132,10 @@ func read(t *testing.T, objects []Object) cluster {
 			into(o, &rbacv1.ClusterRole{})
 		case "rbac.authorization.k8s.io/v1 ClusterRoleBinding":
 			into(o, &rbacv1.ClusterRoleBinding{})
+		case "admissionregistration.k8s.io/v1 ValidatingAdmissionPolicy":
+			into(o, &admissionv1.ValidatingAdmissionPolicy{})
+		case "admissionregistration.k8s.io/v1 ValidatingAdmissionPolicyBinding":
+			into(o, &admissionv1.ValidatingAdmissionPolicyBinding{})
 		case "monitoring.coreos.com/v1 ServiceMonitor", "monitoring.coreos.com/v1 PrometheusRule", "cert-manager.io/v1 Certificate":
 			one := map[string]any{}
 			into(o, &one)
@@ -360,6 +366,7 @@ func TestBudgetFollowsTheCopies(t *testing.T) {
 func TestWhatIsAskedForIsThere(t *testing.T) {
 	for name, want := range map[string]map[string]int{
 		"defaults":       {"StatefulSet": 1, "Deployment": 1, "Service": 3, "NetworkPolicy": 2, "ServiceMonitor": 0, "Certificate": 0, "ClusterRole": 1},
+		"one broker":     {"ValidatingAdmissionPolicy": 1, "ValidatingAdmissionPolicyBinding": 1},
 		"cert-manager":   {"Certificate": 1},
 		"node ports":     {"Service": 9},
 		"load balancers": {"Service": 12},
@@ -413,7 +420,7 @@ func TestWrongValuesAreRefused(t *testing.T) {
 func TestPlayedChartIsThisOne(t *testing.T) {
 	var out bytes.Buffer
 	out.WriteString("# Made from the chart by `make chart REWRITE=1`; do not change it by hand.\n")
-	for _, o := range render(t, sets["no TLS"]) {
+	for _, o := range render(t, `{tls: {enabled: false}, logins: {enabled: false}, admissionPolicy: false}`) {
 		fmt.Fprintf(&out, "---\n%s\n", o.YAML)
 	}
 	if *rewrite {

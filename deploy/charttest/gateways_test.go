@@ -25,8 +25,8 @@ func TestOptionalPorts(t *testing.T) {
 			ports = len(s.Spec.Ports)
 		}
 	}
-	if allowed := len(c.policies[0].Spec.Ingress[2].Ports); ports != 6 || allowed != 4 {
-		t.Errorf("the Service has %d ports and clients may reach %d, want 6 and 4", ports, allowed)
+	if allowed := len(c.policies[0].Spec.Ingress[2].Ports); ports != 5 || allowed != 4 {
+		t.Errorf("the Service has %d ports and clients may reach %d, want 5 and 4", ports, allowed)
 	}
 	_, err := newInstall().render(valuesOf(t, `{mqtt: {enabled: true}}`))
 	if err == nil || !strings.Contains(err.Error(), "needs mqtt.rules") {

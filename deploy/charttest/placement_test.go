@@ -20,7 +20,7 @@ func TestEveryObjectNamesItsNamespace(t *testing.T) {
 				t.Fatal(err)
 			}
 			want := "apps"
-			if strings.HasPrefix(o.Kind, "Cluster") {
+			if strings.HasPrefix(o.Kind, "Cluster") || strings.HasPrefix(o.Kind, "ValidatingAdmission") {
 				want = ""
 			}
 			if head.Namespace != want {

@@ -62,6 +62,7 @@ func (i install) render(values map[string]any) ([]Object, error) {
 	options := common.ReleaseOptions{Name: i.release, Namespace: i.namespace, IsInstall: true, Revision: 1}
 	capabilities := common.DefaultCapabilities.Copy()
 	capabilities.APIVersions = slices.Concat(capabilities.APIVersions, i.apis)
+	capabilities.KubeVersion = common.KubeVersion{Version: "v1.34.0", Major: "1", Minor: "34"}
 	all, err := util.ToRenderValues(i.chart, values, options, capabilities)
 	if err != nil {
 		return nil, err

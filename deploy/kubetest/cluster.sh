@@ -5,7 +5,7 @@ here=$(cd "$(dirname "$0")" && pwd)
 export bin=${here%/deploy/kubetest}/bin/kubernetes
 export state=/var/tmp/ister-kubetest
 export KUBECONFIG=$state/kubeconfig KUBECACHEDIR=$state/cache PATH=$bin:$bin/conda/bin:$PATH
-packages=(kubernetes-server=1.34.3 kubernetes-node=1.34.3 kubernetes-client=1.34.3 etcd=3.4.16)
+packages=(kubernetes-server=1.34.3 kubernetes-node=1.34.3 kubernetes-client=1.34.3 etcd=3.4.16 kubernetes-helm=3.19.0)
 # The addresses are of the range that is set aside for tests of networks.
 export outside=198.19.0.1 node=198.19.0.2 pods=198.19.1.0/24 services=198.19.2.0/24 api_service=198.19.2.1
 wait_seconds_max=300

@@ -3,7 +3,12 @@
 
 # How many brokers there are. Change it with `helm upgrade --set replicas=5` or `kubectl scale`: brokers join by
 # themselves, and leave only after their data has moved. No running pod restarts for it.
-replicas: 3
+# null: three at the install, and afterwards as many as there are.
+replicas: null
+
+# The API server refuses a change of version that changes the size too, as helm rollback or helm template can give.
+# Set false if you may not create cluster-wide objects. Kubernetes before 1.30 gets no policy.
+admissionPolicy: true
 
 # No image is published. Build one with `make dist`, push it to your registry, and name it here. The default works
 # only on machines into which an image of that name was loaded.
@@ -73,6 +78,15 @@ logins:
   # with the key password and 8 characters or more. It is the first password; changing the Secret later changes nothing.
   adminSecret: ""
 
+# For the issuers in settings.oidc_issuer and settings.oidc_more_issuers.
+oidc:
+  # A Secret with the key ca.crt, if an issuer's certificate comes from a CA of your own. It is mounted as
+  # /run/ister-oidc/ca.crt, which becomes the default of settings.oidc_ca_file.
+  caSecret: ""
+  # An issuer is this Kubernetes cluster, so brokers get their pod's token to fetch its keys. auto looks for an issuer
+  # that begins with https://kubernetes.default.svc.
+  serviceAccounts: auto        # or true, false
+
 # Copies of a partition are spread over the zones of the machines (topology.kubernetes.io/zone). Reading the zone
 # of a machine needs a ClusterRole.
 racks:
@@ -126,6 +140,8 @@ networkPolicy:
   # Who may connect, as in `from` of a NetworkPolicy. Empty: everybody.
   clientsFrom: []
   adminFrom: []
+  # Who may read metrics, which name topics and groups, without a login on port 9040. Empty: the pods of Prometheus if
+  # monitoring.serviceMonitor is enabled, and otherwise nobody.
   metricsFrom: []
 
 monitoring:

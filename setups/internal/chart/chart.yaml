@@ -54,7 +54,7 @@ metadata:
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: ister-operator}
 subjects: [{kind: ServiceAccount, name: ister-operator, namespace: "apps"}]
 ---
-# Only the first container of a broker's pod has this, until the broker starts.
+# The first container of a broker's pod has this. The broker has it only if it accepts tokens of service accounts.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
@@ -67,6 +67,7 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     helm.sh/chart: "ister-0.5.0"
 rules:
+  - {apiGroups: [apps], resources: [statefulsets], resourceNames: [ister], verbs: [get]}
   - {apiGroups: [""], resources: [persistentvolumeclaims], verbs: [get, list, update]}
   - apiGroups: [""]
     resources: [secrets]
@@ -140,6 +141,8 @@ metadata:
   annotations:
     # The operator raises the volume claims to this size.
     ister-mq.io/volume-size: "100Gi"
+    # The value replicas that was last given. By it, an upgrade tells a new size from one that is only repeated.
+    ister-mq.io/given-replicas: ""
 spec:
   # This is the wanted size. Pods that are too many are told to end, and end once their data has moved: see preStop.
   replicas: 3
@@ -381,6 +384,7 @@ spec:
     - ports:
         - port: kafka
     - ports: [{port: admin}]
+    # Without logins, whoever reaches the admin port reads the same metrics there.
     - ports: [{port: metrics}]
 ---
 apiVersion: networking.k8s.io/v1

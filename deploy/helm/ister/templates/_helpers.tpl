@@ -66,7 +66,7 @@ capabilities: {drop: [ALL]}
 {{- toYaml $out -}}
 {{- end }}
 
-{{- /* What lets a container speak with the Kubernetes API. The broker's own container does not get it. */}}
+{{- /* What lets a container speak with the Kubernetes API. The broker's own container gets it only for OIDC. */}}
 {{- define "ister.apiAccess" -}}
 - name: api-access
   projected:
@@ -178,6 +178,61 @@ tolerations: {{- toYaml . | nindent 2 }}
 {{- $size = (first .spec.volumeClaimTemplates).spec.resources.requests.storage -}}
 {{- end -}}
 {{- $size -}}
+{{- end }}
+
+{{- /* The value replicas, or the last one that was given if there is none. Empty: none ever was. */}}
+{{- define "ister.givenReplicas" -}}
+{{- if kindIs "invalid" .Values.replicas -}}
+{{- $set := lookup "apps/v1" "StatefulSet" .Release.Namespace (include "ister.name" .) -}}
+{{- dig "metadata" "annotations" "ister-mq.io/given-replicas" "" $set -}}
+{{- else -}}
+{{- int .Values.replicas -}}
+{{- end -}}
+{{- end }}
+
+{{- /* The size of the StatefulSet. An installed one changes only for a new value of replicas, and never together with
+the version. The field is always written, since Helm 3 resets it to 1 when a manifest drops it. */}}
+{{- define "ister.replicas" -}}
+{{- $set := lookup "apps/v1" "StatefulSet" .Release.Namespace (include "ister.name" .) -}}
+{{- $isGiven := not (kindIs "invalid" .Values.replicas) -}}
+{{- $given := int .Values.replicas -}}
+{{- if not $set -}}
+  {{- ternary $given 3 $isGiven -}}
+{{- else if or (not $isGiven) (eq $given (int $set.spec.replicas)) -}}
+  {{- int $set.spec.replicas -}}
+{{- else -}}
+  {{- $size := int $set.spec.replicas -}}
+  {{- $last := dig "metadata" "annotations" "ister-mq.io/given-replicas" "unknown" $set -}}
+  {{- $isRepeated := eq $last (toString $given) -}}
+  {{- $hasImage := eq (first $set.spec.template.spec.containers).image (include "ister.image" .) -}}
+  {{- $hasRelease := eq (dig "metadata" "labels" "app.kubernetes.io/version" "" $set) .Chart.AppVersion -}}
+  {{- $changesVersion := not (and $hasImage $hasRelease) -}}
+  {{- $got := printf "replicas: got %d, and the StatefulSet has %d" $given $size -}}
+  {{- $keep := printf "To keep the size, add --set replicas=%d" $size -}}
+  {{- $scale := printf "kubectl --namespace %s scale statefulset/%s --replicas=%d" .Release.Namespace $set.metadata.name $given -}}
+  {{- if and $changesVersion $isRepeated -}}
+    {{- $size -}}
+  {{- else if $changesVersion -}}
+    {{- fail (printf "%s. A change of version never changes the size. %s. To change it, first run: %s" $got $keep $scale) -}}
+  {{- else if or $isRepeated (eq $last "unknown") -}}
+    {{- fail (printf "%s. The value may be older than that size. %s. To change it, first run: %s" $got $keep $scale) -}}
+  {{- else -}}
+    {{- $given -}}
+  {{- end -}}
+{{- end -}}
+{{- end }}
+
+{{- /* Not empty if brokers serve metrics on a port without a login. With logins off, the admin port does so anyway. */}}
+{{- define "ister.hasMetricsPort" -}}
+{{- if or .Values.monitoring.serviceMonitor.enabled .Values.networkPolicy.metricsFrom (not .Values.logins.enabled) }}true{{ end -}}
+{{- end }}
+
+{{- /* Not empty if an OIDC issuer is this Kubernetes cluster, whose API server gives its keys only to a token. */}}
+{{- define "ister.acceptsServiceAccounts" -}}
+{{- $issuers := print (.Values.settings).oidc_issuer "," (.Values.settings).oidc_more_issuers -}}
+{{- $accepts := regexMatch `(^|,)\s*https://kubernetes\.default\.svc\b` $issuers -}}
+{{- if kindIs "bool" (.Values.oidc).serviceAccounts }}{{ $accepts = .Values.oidc.serviceAccounts }}{{ end -}}
+{{- if $accepts }}true{{ end -}}
 {{- end }}
 
 {{- /* The optional ports that are on, by name. Values of an older release lack their keys (helm upgrade --reuse-values). */}}

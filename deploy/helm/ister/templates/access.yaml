@@ -21,7 +21,7 @@ roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: {{ $name }}-{{ 
 subjects: [{kind: ServiceAccount, name: {{ $name }}-{{ $who }}, namespace: {{ $.Release.Namespace | quote }}}]
 ---
 {{- end }}
-# Only the first container of a broker's pod has this, until the broker starts.
+# The first container of a broker's pod has this. The broker has it only if it accepts tokens of service accounts.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
@@ -29,6 +29,7 @@ metadata:
   namespace: {{ $.Release.Namespace | quote }}
   labels: {{- include "ister.labels" . | nindent 4 }}
 rules:
+  - {apiGroups: [apps], resources: [statefulsets], resourceNames: [{{ $name }}], verbs: [get]}
   - {apiGroups: [""], resources: [persistentvolumeclaims], verbs: [get, list, update]}
   - apiGroups: [""]
     resources: [secrets]

@@ -2,6 +2,7 @@
 {{- $host := include "ister.podHost" . }}
 {{- $external := .Values.external }}
 {{- $store := .Values.remoteStore | default dict }}
+{{- $oidc := .Values.oidc | default dict }}
 {{- if and $store.location $store.existingClaim }}
 {{- fail "remoteStore: got both location and existingClaim, expected one of them" }}
 {{- else if and (not $store.location) (or $store.credentialsSecret $store.caSecret $store.serviceAccountAnnotations) }}
@@ -17,9 +18,11 @@ metadata:
   annotations:
     # The operator raises the volume claims to this size.
     ister-mq.io/volume-size: {{ .Values.storage.size | quote }}
+    # The value replicas that was last given. By it, an upgrade tells a new size from one that is only repeated.
+    ister-mq.io/given-replicas: {{ include "ister.givenReplicas" . | quote }}
 spec:
   # This is the wanted size. Pods that are too many are told to end, and end once their data has moved: see preStop.
-  replicas: {{ .Values.replicas }}
+  replicas: {{ include "ister.replicas" . }}
   serviceName: {{ $name }}-peers
   # After an outage of all pods no broker can be ready before a majority runs.
   podManagementPolicy: Parallel
@@ -101,7 +104,9 @@ spec:
             - --broker-addr=0.0.0.0:6650
             - --admin-addr=0.0.0.0:50051
             - --raft-addr=0.0.0.0:7650
+            {{- if include "ister.hasMetricsPort" . }}
             - --prom-exporter=0.0.0.0:9040
+            {{- end }}
             {{- range $gateway, $port := include "ister.gateways" . | fromYaml }}
             - --{{ $gateway }}-addr=0.0.0.0:{{ $port }}
             {{- end }}
@@ -138,6 +143,9 @@ spec:
             {{- if $store.caSecret }}
             - {name: AWS_CA_BUNDLE, value: /run/ister-store/ca.crt}
             {{- end }}
+            {{- if and $oidc.caSecret (kindIs "invalid" (.Values.settings).oidc_ca_file) }}
+            - {name: ISTER_OIDC_CA_FILE, value: /run/ister-oidc/ca.crt}
+            {{- end }}
             {{- range $key, $value := .Values.settings }}
             {{- if not (kindIs "invalid" $value) }}
             {{- include "ister.checkSetting" $key }}
@@ -149,7 +157,9 @@ spec:
             - {name: kafka, containerPort: 6650}
             - {name: admin, containerPort: 50051}
             - {name: raft, containerPort: 7650}
+            {{- if include "ister.hasMetricsPort" . }}
             - {name: metrics, containerPort: 9040}
+            {{- end }}
             {{- range $gateway, $port := include "ister.gateways" . | fromYaml }}
             - {name: {{ $gateway }}, containerPort: {{ $port }}}
             {{- end }}
@@ -195,6 +205,12 @@ spec:
             {{- if $store.caSecret }}
             - {name: store-ca, mountPath: /run/ister-store, readOnly: true}
             {{- end }}
+            {{- if $oidc.caSecret }}
+            - {name: oidc-ca, mountPath: /run/ister-oidc, readOnly: true}
+            {{- end }}
+            {{- if include "ister.acceptsServiceAccounts" . }}
+            - {name: api-access, mountPath: /var/run/secrets/kubernetes.io/serviceaccount, readOnly: true}
+            {{- end }}
             {{- if $store.existingClaim }}
             - {name: store, mountPath: /remote}
             {{- end }}
@@ -206,6 +222,9 @@ spec:
         - {name: tmp, emptyDir: {}}
         {{- with $store.caSecret }}
         - {name: store-ca, secret: {secretName: {{ . | quote }}, items: [{key: ca.crt, path: ca.crt}]}}
+        {{- end }}
+        {{- with $oidc.caSecret }}
+        - {name: oidc-ca, secret: {secretName: {{ . | quote }}, items: [{key: ca.crt, path: ca.crt}]}}
         {{- end }}
         {{- with $store.existingClaim }}
         - {name: store, persistentVolumeClaim: {claimName: {{ . | quote }}}}

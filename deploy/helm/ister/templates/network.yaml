@@ -33,10 +33,26 @@ spec:
       {{- with .Values.networkPolicy.adminFrom }}
       from: {{- toYaml . | nindent 8 }}
       {{- end }}
+    {{- if .Values.networkPolicy.metricsFrom }}
     - ports: [{port: metrics}]
-      {{- with .Values.networkPolicy.metricsFrom }}
+      from: {{- toYaml .Values.networkPolicy.metricsFrom | nindent 8 }}
+    {{- else }}
+    {{- if .Values.monitoring.serviceMonitor.enabled }}
+    # The Prometheus operator gives its pods these labels.
+    - ports: [{port: metrics}]
+      from:
+        - namespaceSelector: {}
+          podSelector:
+            matchExpressions: [{key: app.kubernetes.io/name, operator: In, values: [prometheus, prometheus-agent]}]
+    {{- end }}
+    {{- if not .Values.logins.enabled }}
+    # Without logins, whoever reaches the admin port reads the same metrics there.
+    - ports: [{port: metrics}]
+      {{- with .Values.networkPolicy.adminFrom }}
       from: {{- toYaml . | nindent 8 }}
       {{- end }}
+    {{- end }}
+    {{- end }}
 ---
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy

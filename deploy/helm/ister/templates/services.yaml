@@ -30,7 +30,9 @@ spec:
   ports:
     - {name: kafka, port: 6650, targetPort: kafka}
     - {name: admin, port: 50051, targetPort: admin}
+    {{- if include "ister.hasMetricsPort" . }}
     - {name: metrics, port: 9040, targetPort: metrics}
+    {{- end }}
     {{- range $gateway, $port := include "ister.gateways" . | fromYaml }}
     - {name: {{ $gateway }}, port: {{ $port }}, targetPort: {{ $gateway }}}
     {{- end }}

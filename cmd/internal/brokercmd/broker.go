@@ -94,7 +94,7 @@ func runBroker(c *cobra.Command, file, version string) error {
 	if runtime.GOOS == "windows" {
 		return &broker.UsageError{Text: "a broker runs on Linux and macOS, not on Windows: start it in WSL or in a container"}
 	}
-	config, err := broker.Load(withDefaultHost(broker.Sources{
+	sources, err := withDefaultHost(broker.Sources{
 		File: file,
 		Env:  os.LookupEnv,
 		Flag: func(name string) (string, bool) {
@@ -104,7 +104,11 @@ func runBroker(c *cobra.Command, file, version string) error {
 			}
 			return f.Value.String(), true
 		},
-	}, c.Flags().Lookup(defaultHostFlag).Value.String()))
+	}, c.Flags().Lookup(defaultHostFlag).Value.String())
+	if err != nil {
+		return err
+	}
+	config, err := broker.Load(sources)
 	if errors.Is(err, os.ErrNotExist) {
 		return &broker.UsageError{Text: fmt.Sprintf("%v; give an existing file with --config-file", err)}
 	}

@@ -13,13 +13,14 @@ import (
 const (
 	defaultHostFlag = "default-listen-host"
 	defaultHostHelp = "for containers: where the Kafka and admin ports listen if no config file or listen address is " +
-		"given; it implies --insecure unless --secure or --insecure is given"
+		"given; it needs --secure or --insecure"
+	noChoice = "the container's ports are open to other machines, so choose who is served: set ISTER_SECURE=true " +
+		"for TLS and logins, or ISTER_INSECURE=true to let whoever reaches a port read and delete everything"
 )
 
 // withDefaultHost makes a broker without settings reachable through a container's published ports. The image cannot
-// pass these settings as flags: flags would override the user's environment variables, and turn --insecure on in a
-// secured cluster.
-func withDefaultHost(sources broker.Sources, host string) broker.Sources {
+// pass the addresses as flags, which would override the user's environment variables.
+func withDefaultHost(sources broker.Sources, host string) (broker.Sources, error) {
 	given := func(names ...string) bool {
 		return slices.ContainsFunc(broker.Settings(), func(s broker.Setting) bool {
 			_, isFlag := sources.Flag(s.Name)
@@ -30,7 +31,7 @@ func withDefaultHost(sources broker.Sources, host string) broker.Sources {
 	file, hasFile := sources.Env(ConfigFileVariable)
 	if host == "" || sources.File != "" || hasFile && file != "" ||
 		given("broker-addr", "admin-addr", "raft-addr", "prom-exporter", "listeners") {
-		return sources
+		return sources, nil
 	}
 	defaults := map[string]string{
 		"broker-addr": net.JoinHostPort(host, "6650"), "admin-addr": net.JoinHostPort(host, "50051"),
@@ -41,8 +42,9 @@ func withDefaultHost(sources broker.Sources, host string) broker.Sources {
 		dataDir, _ = sources.Env("ISTER_DATA_DIR")
 	}
 	_, noTLS := os.Stat(filepath.Join(cmp.Or(dataDir, "ister-data"), "tls", "ca.crt"))
-	if noTLS != nil && !given("secure", "insecure", "ca-file", "join-token-file") {
-		defaults["insecure"] = "true"
+	if noTLS != nil && !given("secure", "insecure") {
+		// The broker would refuse too, but would name a flag that the user has not given.
+		return sources, &broker.UsageError{Text: noChoice}
 	}
 	flags := sources.Flag
 	sources.Flag = func(name string) (string, bool) {
@@ -51,5 +53,5 @@ func withDefaultHost(sources broker.Sources, host string) broker.Sources {
 		}
 		return flags(name)
 	}
-	return sources
+	return sources, nil
 }

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/containerd/errdefs"
 	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/api/types/network"
 	"github.com/moby/moby/client"
@@ -130,12 +131,18 @@ func (c *cluster) launch(ctx context.Context, b *broker) error {
 			if err := c.publish(b); err != nil {
 				return err
 			}
-		case strings.Contains(text, "No such image") || strings.Contains(text, "pull access denied"):
+		case c.lacksImage(ctx, b):
 			// A run that ended removed it; tryLaunch builds it again.
 		default:
 			return err
 		}
 	}
+}
+
+// lacksImage reports that the engine does not have the image of a broker.
+func (c *cluster) lacksImage(ctx context.Context, b *broker) bool {
+	_, err := c.engine.API.ImageInspect(ctx, docker.ImageName(b.Digest))
+	return errdefs.IsNotFound(err)
 }
 
 func (c *cluster) tryLaunch(ctx context.Context, b *broker) error {

@@ -34,7 +34,7 @@ func (s *subject) leftOnEngine(before map[string][]string) {
 		s.Errorf("on the engine: %v", rest)
 	}
 	for id, tags := range images(s.T) {
-		if _, old := before[id]; !old && (len(tags) == 0 || strings.HasPrefix(tags[0], "ister-scenario:")) {
+		if _, old := before[id]; !old && (len(tags) == 0 || strings.HasPrefix(tags[0], "ister.invalid/ister-scenario:")) {
 			s.Errorf("on the engine: image %s %v", id, tags)
 		}
 	}

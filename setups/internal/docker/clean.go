@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"path"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -64,7 +65,8 @@ func (e *Engine) Clean(ctx context.Context, run Run) (leftovers []string, err er
 		}
 	}
 	for _, name := range images {
-		if !strings.HasPrefix(name, imageRepository+":") {
+		// The runs of earlier releases noted the name without its registry.
+		if !strings.HasPrefix(path.Base(name), path.Base(imageRepository)+":") {
 			continue // not one that EnsureImage built
 		}
 		if err := e.RemoveImage(ctx, name); err != nil {

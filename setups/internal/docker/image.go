@@ -19,8 +19,9 @@ import (
 	"github.com/ister-mq/ister/internal/leaf/atomicfile"
 )
 
-// imageRepository is the name of the images, which are never pushed anywhere.
-const imageRepository = "ister-scenario"
+// imageRepository is the name of the images, which are never pushed anywhere. Testcontainers takes a name without a
+// registry for one of Docker Hub, and would put the prefix of a mirror before it. This host never resolves.
+const imageRepository = "ister.invalid/ister-scenario"
 
 // imageRoot is the directory of a build context that becomes the image.
 const imageRoot = "image"

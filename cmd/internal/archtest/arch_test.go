@@ -30,7 +30,7 @@ var layers = [][]string{
 	{"internal/leaf/changenote", "internal/leaf/practice", "internal/leaf/room"},
 	{"internal/leaf/advice", "internal/leaf/invocation", "internal/leaf/obligation", "internal/leaf/probe", "internal/leaf/knownsettings", "internal/leaf/timeleft"},
 	{"internal/leaf/atomicfile", "internal/leaf/sleep", "scenarios/internal/intern", "scenarios/internal/same", "scenarios/internal/nemesis", "internal/testkit/testissuer"},
-	{"internal/feature/objectstore", "internal/testkit/s3test", "internal/testkit/testwait", "internal/feature/runfile", "scenarios/internal/children", "internal/feature/schema", "internal/feature/clientauth"},
+	{"internal/feature/objectstore", "internal/testkit/s3test", "internal/testkit/testwait", "internal/feature/runfile", "scenarios/internal/children", "scenarios/internal/secret", "internal/feature/schema", "internal/feature/clientauth"},
 	{"internal/feature/kafkalogin", "internal/testkit/securedkafka"},
 	{"broker/internal/model", "admin/adminv1", "scenarios/internal/history", "setups", "internal/testkit/chromium", "internal/leaf/spelling", "internal/leaf/awake"},
 	{"broker/internal/refusal", "admin/adminv1/adminv1connect"},

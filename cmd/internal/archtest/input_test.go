@@ -52,6 +52,7 @@ var notFromUsers = map[string]string{
 	"scenarios/internal/driver/process.go":   "the log of a driver",
 	"scenarios/internal/explore/":            "files of its own in the runs directory",
 	"scenarios/internal/report/logs.go":      "times in the logs of brokers",
+	"scenarios/internal/secret/files.go":     "files of a run",
 	"scenarios/internal/skills/install.go":   "compares what it installed",
 	"scenarios/internal/spotcheck/report.go": "a file of a run",
 	"scenarios/internal/byhand/":             "what commands printed",

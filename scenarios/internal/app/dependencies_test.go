@@ -60,7 +60,7 @@ func TestAPasswordReachesTheProgramAndNeitherTheSettingsNorItsLog(t *testing.T) 
 		line := func(v map[string]string) string {
 			return fmt.Sprintf("%s %s PGPASSWORD=%s", v["postgres"], v["postgres_jdbc"], v["postgres_password"])
 		}
-		if got := secretsOf(d).Replace(line(values)); got != strings.ReplaceAll(line(hidden), "X", "*****") {
+		if got := secretsOf(t.Context(), d).Text(line(values)); got != strings.ReplaceAll(line(hidden), "X", "*****") {
 			t.Errorf("%q: the log has %s", password, got)
 		}
 	}

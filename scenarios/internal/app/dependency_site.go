@@ -7,12 +7,12 @@ import (
 	"net"
 	"net/url"
 	"os"
-	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/ister-mq/ister/scenarios/internal/dependency"
 	"github.com/ister-mq/ister/scenarios/internal/postgres"
+	"github.com/ister-mq/ister/scenarios/internal/secret"
 )
 
 // DependencyError says that the run could not set up a database, an engine or an address.
@@ -30,7 +30,7 @@ type dependencies struct {
 	proxy    *dependency.Proxy
 	tools    *dependency.Endpoint // for the user's commands
 	listings []listing
-	secrets  *strings.Replacer
+	secrets  *secret.Scrubber
 }
 
 func (a *App) openDependencies(ctx context.Context) error {
@@ -44,7 +44,7 @@ func (a *App) openDependencies(ctx context.Context) error {
 			return &DependencyError{err}
 		}
 	}
-	d.services, d.secrets = n.services, secretsOf(d.database)
+	d.services, d.secrets = n.services, secretsOf(ctx, d.database)
 	d.proxy = dependency.New(dependency.Config{Database: d.database, Services: n.services, Key: n.key})
 	if d.tools, err = d.proxy.Open("the output command", loopback, nil, nil); err != nil {
 		return err
@@ -138,27 +138,14 @@ func postgresGrants(d *postgres.Database, host string, port int) []grant {
 	return grants
 }
 
-// secretsOf hides the database's password in what a program prints. One that is short or a common word, such as
-// postgres, would garble the log, and is hidden only where it stands as a password.
-func secretsOf(d *postgres.Database) *strings.Replacer {
-	const hidden, distinctBytes = "*****", 8
-	if d == nil || d.Password == "" {
-		return strings.NewReplacer()
+// secretsOf returns the Scrubber of the run, which then also knows the password of the database.
+func secretsOf(ctx context.Context, d *postgres.Database) *secret.Scrubber {
+	secrets := secret.FromContext(ctx)
+	if d != nil {
+		secrets.Spare(d.User)
+		secrets.Add(d.Password)
 	}
-	frames := []string{
-		":%s@", "password=%s", "PASSWORD=%s", "password='%s'", "password': '%s'", "PASSWORD': '%s'", `password":"%s"`,
-		`password": "%s"`, "password: %s",
-	}
-	if len(d.Password) >= distinctBytes && !slices.Contains([]string{"postgres", "password", d.User}, d.Password) {
-		frames = []string{"%s"}
-	}
-	var pairs []string
-	for _, frame := range frames {
-		for _, form := range []string{escaped(d.Password), d.Password} {
-			pairs = append(pairs, fmt.Sprintf(frame, form), fmt.Sprintf(frame, hidden))
-		}
-	}
-	return strings.NewReplacer(pairs...)
+	return secrets
 }
 
 // unreached explains missing outputs by a dependency that the program has not used, or that has failed it; or is "".

@@ -32,7 +32,7 @@ type Deployment struct {
 	TLSClientCert bool   `json:"tls_client_cert" doc:"it must also show a client certificate, which it gets"`
 	SASL          string `json:"sasl" doc:"the program must log in by PLAIN, SCRAM-SHA-256 or SCRAM-SHA-512"`
 	SASLUser      string `json:"sasl_user" doc:"the user for SASL; default: app"`
-	SASLPassword  string `json:"sasl_password" doc:"the password for SASL, which is not kept secret; default: a generated one"`
+	SASLPassword  string `json:"sasl_password" doc:"the password for SASL; default: a generated one"`
 }
 
 // copiesMax bounds the copies of one service.

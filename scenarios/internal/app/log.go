@@ -16,6 +16,7 @@ import (
 	"github.com/ister-mq/ister/internal/leaf/sleep"
 	"github.com/ister-mq/ister/internal/leaf/text"
 	"github.com/ister-mq/ister/scenarios/internal/effect"
+	"github.com/ister-mq/ister/scenarios/internal/secret"
 )
 
 // A log keeps its first and its last lines, so that a flood fills neither memory nor disk.
@@ -23,6 +24,7 @@ const (
 	logHeadLines    = 10_000
 	logTailLines    = 2_000
 	logLineBytesMax = 1 << 10
+	secretBytesMax  = 4 << 10 // what is read beyond the end of a line that is cut
 	logChunkBytes   = 64 << 10
 	// Beyond logFloodBytes the pipe is read at no more than logFloodPace, which holds the program back and leaves the
 	// CPU to the run.
@@ -33,7 +35,7 @@ const (
 // copyLog is what all processes of one copy printed, with times.
 type copyLog struct {
 	name, path string
-	secrets    *strings.Replacer // hides passwords; may be nil
+	secrets    *secret.Scrubber // may be nil
 
 	mu      sync.Mutex
 	file    *os.File
@@ -79,11 +81,13 @@ func (l *copyLog) addChunk(partial, chunk []byte) []byte {
 	now := time.Now()
 	for {
 		line, rest, complete := bytes.Cut(chunk, []byte("\n"))
-		partial = append(partial, line[:min(len(line), logLineBytesMax-len(partial))]...)
+		partial = append(partial, line[:min(len(line), logLineBytesMax+secretBytesMax-len(partial))]...)
 		if !complete {
 			break
 		}
-		l.add(now, string(bytes.TrimRight(withoutColours(partial), "\r")))
+		// A secret is hidden before the line is cut, since a part of it would not be found.
+		clean := l.secrets.Text(string(bytes.TrimRight(withoutColours(partial), "\r")))
+		l.add(now, clean[:min(len(clean), logLineBytesMax)])
 		partial, chunk = partial[:0], rest
 	}
 	_ = l.writer.Flush() // A bufio.Writer keeps its error, and close returns it.
@@ -107,15 +111,12 @@ const notePrefix = "[ister] "
 func (l *copyLog) note(format string, args ...any) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.add(time.Now(), notePrefix+fmt.Sprintf(format, args...))
+	l.add(time.Now(), notePrefix+l.secrets.Text(fmt.Sprintf(format, args...)))
 	_ = l.writer.Flush() // As in addChunk.
 }
 
 // add needs mu.
 func (l *copyLog) add(at time.Time, line string) {
-	if l.secrets != nil {
-		line = l.secrets.Replace(line)
-	}
 	entry := effect.LogLine{Copy: l.name, At: at, Text: line}
 	if len(l.head) < logHeadLines {
 		l.head = append(l.head, entry)

@@ -20,6 +20,5 @@
 //	shrink.go     the fewest faults that show a failure
 //	recording.go  a failure as a file
 //	known.go      the file that would accept a failure
-//	secrets.go    what is kept out of that file
 //	replay.go     running a recorded failure again
 package apptest

@@ -24,7 +24,7 @@ func Execute(ctx context.Context, p *Plan, options run.Options) (*runfile.Run, e
 	begun := options.Begun
 	options.Begun = func(id, dir string) {
 		// The run tells if it cannot write its directory.
-		_ = os.WriteFile(filepath.Join(dir, spec.File), source, 0o600)
+		_ = os.WriteFile(filepath.Join(dir, spec.File), []byte(options.Secrets.Text(string(source))), 0o600)
 		if begun != nil {
 			begun(id, dir)
 		}

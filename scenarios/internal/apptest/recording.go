@@ -16,6 +16,7 @@ import (
 	"github.com/ister-mq/ister/internal/leaf/atomicfile"
 	"github.com/ister-mq/ister/internal/leaf/text"
 	"github.com/ister-mq/ister/internal/leaf/userinput"
+	"github.com/ister-mq/ister/scenarios/internal/secret"
 )
 
 // RecordingFile is the name of a recording in the directory of a failed run.
@@ -96,19 +97,22 @@ func (p *Plan) Record(failed *runfile.Run, shrunk *Shrunk) Recording {
 // os.Environ gives it.
 func (r Recording) Save(path string, environ []string) error {
 	r.Version = recordingVersion
+	s := secret.New(environ)
+	s.LearnCommand(r.Command)
+	s.Learn(r.Flags)
 	for _, flag := range r.Flags {
 		named := pathIn(SplitFlag(flag))
 		if info, err := os.Stat(named); err == nil && info.Mode().IsRegular() {
-			file, err := recordFile(named)
+			file, err := recordFile(named, s)
 			if err != nil {
 				return err
 			}
 			r.Files = append(r.Files, file)
 		}
 	}
-	s := newScrubber(environ)
-	r.Command, r.Flags = s.scrub(r.Command), s.scrub(r.Flags)
-	r.Secrets = s.variables
+	r.Command = s.Words(r.Command)
+	r.Flags = s.Words(r.Flags)
+	r.Secrets = s.Variables()
 	content, err := encode(r)
 	if err != nil {
 		return err
@@ -116,7 +120,7 @@ func (r Recording) Save(path string, environ []string) error {
 	return atomicfile.Write(path, append([]byte(recordingHeading), content...), 0o600)
 }
 
-func recordFile(path string) (RecordedFile, error) {
+func recordFile(path string, secrets *secret.Scrubber) (RecordedFile, error) {
 	content, err := userinput.ReadExact(path, referredBytesMax)
 	if err != nil {
 		return RecordedFile{}, err
@@ -124,7 +128,8 @@ func recordFile(path string) (RecordedFile, error) {
 	whole := RecordedFile{Path: path, Content: string(content)}
 	// A .proto file needs those beside it that it imports.
 	imports := strings.EqualFold(filepath.Ext(path), ".proto") && strings.Contains(whole.Content, "import")
-	if len(content) <= embeddedBytesMax && utf8.Valid(content) && !imports && survivesYAML(whole) {
+	hasSecret := secrets.Text(whole.Content) != whole.Content
+	if len(content) <= embeddedBytesMax && utf8.Valid(content) && !imports && !hasSecret && survivesYAML(whole) {
 		return whole, nil
 	}
 	return RecordedFile{Path: path, SHA256: checksum(content)}, nil
@@ -178,11 +183,11 @@ func (r *Recording) Resolve(word string, lookup func(variable string) (string, b
 	var pairs []string
 	for _, variable := range r.Secrets {
 		value, isSet := lookup(variable)
-		if !isSet && strings.Contains(word, marker(variable)) {
+		if !isSet && strings.Contains(word, secret.Marker(variable)) {
 			return "", fmt.Errorf("the secret in %s is not recorded: set the variable %s", text.Show(word),
 				text.Show(variable))
 		}
-		pairs = append(pairs, marker(variable), value)
+		pairs = append(pairs, secret.Marker(variable), value)
 	}
 	return strings.NewReplacer(pairs...).Replace(word), nil
 }

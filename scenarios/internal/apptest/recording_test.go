@@ -68,7 +68,7 @@ func TestARecordingHasNoSecret(t *testing.T) {
 	const secret = "s3cr3t-Zq9"
 	inherited := []string{"PATH=/bin", "DB_PASSWORD=" + secret, "API_TOKEN=go"}
 	for _, form := range []string{
-		"--password|@", "-token|@", "--db-password=@", "--env=API_KEY=@", "--env=DB_PASS=@", "-Dssl.key.password=@",
+		"--password|@", "-token|@", "--sasl-password=@", "--env=API_KEY=@", "--env=DB_PASS=@", "-Dssl.key.password=@",
 		"postgres://app:@@db/shop", "--schema-registry=https://key:@@registry", "host=db password=@ user=app",
 		"jdbc:postgresql://db/shop?password=@&ssl=true", `{"client_secret": "@"}`, "PGPASSWORD=@ psql -c x",
 		`--env=X=Module required password="@";`, "app --token @ -v", "curl -H 'Authorization: Bearer @'",
@@ -95,7 +95,7 @@ func TestARecordingHasNoSecret(t *testing.T) {
 		}
 	}
 	harmless := []string{
-		"--token-file", "t", "--env=PASSWORD={{sasl_password}}", "--sasl-password=pw", "app --password=$PW", "--key=id",
+		"--token-file", "t", "--env=PASSWORD={{sasl_password}}", "app --password=$PW", "--key=id",
 		"http://host:8081/a@b", "--password", "{{sasl_password}}", "--bypass=1",
 	}
 	if r, content := saved(t, Recording{Command: harmless}, inherited...); !slices.Equal(r.Command, harmless) {

@@ -15,6 +15,7 @@ import (
 	"github.com/ister-mq/ister/internal/leaf/text"
 	"github.com/ister-mq/ister/internal/leaf/xslices"
 	"github.com/ister-mq/ister/scenarios/internal/run"
+	"github.com/ister-mq/ister/scenarios/internal/secret"
 )
 
 var (
@@ -81,7 +82,17 @@ func (o *Options) Repro(faults []string) string {
 	if len(o.Start.Command) > 0 {
 		words = append(append(words, "--"), o.Start.Command...)
 	}
-	return shellLine(words)
+	return o.Secrets().Shell(shellLine(words))
+}
+
+// Secrets returns a Scrubber that knows the secrets of the test, and names their variables as a recording does.
+func (o *Options) Secrets() *secret.Scrubber {
+	s := secret.New(os.Environ())
+	s.LearnCommand(o.Start.Command)
+	s.Learn(o.typed(func(string) bool { return true }))
+	s.Words(o.Start.Command)
+	s.Words(o.recordedFlags())
+	return s
 }
 
 // ScenarioRun is the command that runs the printed scenario of the test.
@@ -95,20 +106,28 @@ func (o *Options) isRecorded(flag string) bool {
 	return isOfTest && !slices.Contains(clusterFlags, flag) && !slices.Contains(choiceFlags, flag)
 }
 
-// Save leaves a failure as a file in its run's directory. It returns the file, and the command that replays it.
-func (o *Options) Save(r Recording, dir string) (file, replay string, err error) {
-	file, r.Command = filepath.Join(dir, RecordingFile), o.Start.Command
+// recordedFlags returns the given flags that a recording has, each as --name=value.
+func (o *Options) recordedFlags() (flags []string) {
 	o.flags.Visit(func(f *pflag.Flag) {
 		for _, value := range valuesOfFlag(f) {
 			if o.isRecorded(f.Name) {
-				r.Flags = append(r.Flags, "--"+f.Name+"="+value)
+				flags = append(flags, "--"+f.Name+"="+value)
 			}
 		}
 	})
+	return flags
+}
+
+// Save leaves a failure as a file in its run's directory. It returns the file, and the command that replays it.
+func (o *Options) Save(r Recording, dir string) (file, replay string, err error) {
+	file = filepath.Join(dir, RecordingFile)
+	r.Command = o.Start.Command
+	r.Flags = append(r.Flags, o.recordedFlags()...)
 	if err := r.Save(file, os.Environ()); err != nil {
 		return "", "", fmt.Errorf("write %s: %w", file, err)
 	}
-	return file, shellLine(append([]string{"ister", "test", "--replay", file}, o.typed(among(clusterFlags))...)), nil
+	replay = shellLine(append([]string{"ister", "test", "--replay", file}, o.typed(among(clusterFlags))...))
+	return file, o.Secrets().Shell(replay), nil
 }
 
 const replayTimesMax = 1000

@@ -151,7 +151,7 @@ func (t *appTest) showing(
 	defer stop()
 	return do(ctx, display, run.Options{
 		Seed: o.Seed, Setup: setup, Binary: o.Binary, RunsDir: o.RunsDir, RunID: o.RunID,
-		Keep: run.KeepNever, Tie: true, Hurry: hurry,
+		Keep: run.KeepNever, Tie: true, Hurry: hurry, Secrets: o.Secrets(),
 	})
 }
 

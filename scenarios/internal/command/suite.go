@@ -65,7 +65,7 @@ func (s *suiteRunner) run(cells []plannedCell) (err error) {
 	}
 	for i := 0; i < len(cells) && ctx.Err() == nil; i++ {
 		cell := &record.Cells[i]
-		_, _ = fmt.Fprintf(errOut, "== %d of %d: %s\n", i+1, len(cells), text.Line(cell.Name()))
+		_, _ = fmt.Fprintf(errOut, "== %d of %d: %s\n", i+1, len(cells), text.Line(s.suite.NameOf(cell)))
 		if cell.Problem == "" {
 			cells[i].options.Hurry = hurry
 			setProblem(cell, s.runCell(ctx, cell, cells[i].options))

@@ -154,6 +154,9 @@ func (e *engine) finish(ctx context.Context, judged runfile.Verdict) {
 	e.evidenceLost(e.unwritten)
 	r.ExitCode = r.Exit()
 	e.log.Add(runfile.Event{Kind: runfile.RunEnded, Text: string(r.Verdict)})
+	// This may replace the file of the events, so it comes after the last one. It comes before the reports, which may
+	// cut a secret short when they quote a log.
+	e.evidenceLost(errors.Join(scrubRecord(e.secrets, r), scrubFiles(e.secrets, e.dir, r)))
 	var err error
 	var seen *history.History
 	if e.env != nil {
@@ -172,6 +175,7 @@ func (e *engine) finish(ctx context.Context, judged runfile.Verdict) {
 		e.evidenceLost(err)
 		_ = writeReports(e.dir, r, seen, e.options.Reports) // those that can be written say so
 	}
+	e.evidenceLost(errors.Join(scrubRecord(e.secrets, r), scrubReports(e.secrets, e.dir))) // They also quote the history.
 	if e.options.Concluding != nil {
 		e.options.Concluding(r)
 	}

@@ -122,11 +122,9 @@ func conclude(dir string, r *runfile.Run) error {
 	return nil
 }
 
-// writeSums lists the SHA-256 of every file of the evidence. record is the content of run.json, which need not be
-// written yet. Brokers' data is no evidence: it goes with the cluster.
-func writeSums(dir string, record []byte) error {
-	lines := []string{fmt.Sprintf("%x  %s\n", sha256.Sum256(record), runfile.RunFile)}
-	err := filepath.WalkDir(dir, func(path string, entry fs.DirEntry, err error) error {
+// walkEvidence visits the files of a run. Brokers' data is no evidence: it goes with the cluster.
+func walkEvidence(dir string, visit func(path, relative string) error) error {
+	return filepath.WalkDir(dir, func(path string, entry fs.DirEntry, err error) error {
 		if err != nil {
 			return err
 		}
@@ -140,7 +138,19 @@ func writeSums(dir string, record []byte) error {
 			}
 			return nil
 		}
-		if !entry.Type().IsRegular() || relative == sumsName || strings.HasPrefix(relative, runfile.RunFile) {
+		if !entry.Type().IsRegular() {
+			return nil
+		}
+		return visit(path, relative)
+	})
+}
+
+// writeSums lists the SHA-256 of every file of the evidence. record is the content of run.json, which need not be
+// written yet.
+func writeSums(dir string, record []byte) error {
+	lines := []string{fmt.Sprintf("%x  %s\n", sha256.Sum256(record), runfile.RunFile)}
+	err := walkEvidence(dir, func(path, relative string) error {
+		if relative == sumsName || strings.HasPrefix(relative, runfile.RunFile) {
 			return nil
 		}
 		sum, err := sumOf(path)

@@ -34,6 +34,7 @@
 //	ending.go     the end of a run: faults are undone, loads stopped and judged
 //	aftermath.go  on_failure, always, the cleanup and the evidence
 //	repro.go      the command, the script and the files that repeat a run
+//	secrets.go    keeping passwords and tokens out of every file
 //	abilities.go  what the steps need, against what the setup can
 //	step.go       one step: inputs, timeout, record
 //	meanwhile.go  a step with those that run beside it, and loops

@@ -16,6 +16,7 @@ import (
 	"github.com/ister-mq/ister/internal/feature/runfile"
 	"github.com/ister-mq/ister/internal/leaf/invocation"
 	"github.com/ister-mq/ister/scenarios/internal/history"
+	"github.com/ister-mq/ister/scenarios/internal/secret"
 	"github.com/ister-mq/ister/scenarios/internal/spec"
 	"github.com/ister-mq/ister/scenarios/internal/verb"
 	"github.com/ister-mq/ister/setups"
@@ -63,6 +64,8 @@ type Options struct {
 	Hurry <-chan struct{}
 	// Repro is the command that runs the same again; "": one of `scenario run`.
 	Repro string
+	// Secrets has learned what the caller knows to be secret; nil: the run starts from the environment.
+	Secrets *secret.Scrubber
 	// Tie has the brokers die with this process, even when it is killed. It does not go with Keep.
 	Tie bool
 	// HasAmpleBounds says that every bound on time is many times what a sound cluster needs. A busy machine then excuses
@@ -85,6 +88,7 @@ type engine struct {
 	dir     string
 	start   time.Time
 	log     *runfile.EventLog
+	secrets *secret.Scrubber
 	env     *verb.Env
 	journal *history.Journal
 	sampler *sampler // nil until the cluster is prepared
@@ -130,6 +134,7 @@ func Execute(ctx context.Context, options Options) (*runfile.Run, error) {
 		return nil, err
 	}
 	defer closeLog()
+	ctx = secret.NewContext(ctx, e.secrets)
 	if e.prepare(ctx) { // may build the broker, which is no part of the run
 		endWatch := e.env.Recorder.WatchStops()
 		bounded, clock, cancel := startClock(ctx, e.deadline())
@@ -202,7 +207,11 @@ func begin(options Options) (*engine, func(), error) {
 	if err != nil {
 		return nil, nil, fmt.Errorf("make the list of events: %w", err)
 	}
-	e := &engine{options: options, dir: dir, start: now, log: runfile.NewEventLog(file, now, options.Show), mode: options.Pause, left: left}
+	e := &engine{options: options, dir: dir, start: now, mode: options.Pause, left: left}
+	e.secrets = secretsOf(options, params)
+	e.secrets.Spare(dir)
+	events := cleanEvents{e.secrets, file, options.Show}
+	e.log = runfile.NewEventLog(events, now, events)
 	e.mode = cmp.Or(e.mode, PauseNever)
 	if options.From != "" && e.mode != PauseEach {
 		e.mode = PauseOnFailure
@@ -214,9 +223,9 @@ func begin(options Options) (*engine, func(), error) {
 		Setup: options.Setup.Name(), Verdict: runfile.Running, Seed: options.Seed, Params: texts(params), StartedAt: now.UTC(), Directory: dir,
 		Versions: versions(), Runner: runfile.Process{PID: os.Getpid(), Started: process.StartTime(os.Getpid())}, Criteria: []runfile.Check{}, Guards: []runfile.Check{}, Steps: []runfile.Step{},
 	}
-	e.record.Repro = repro(options)
-	if err = saveRepro(dir, options); err == nil {
-		err = e.record.Save(dir)
+	e.record.Repro = e.secrets.Shell(repro(options))
+	if err = saveRepro(dir, options, e.secrets); err == nil {
+		err = e.saveRecord()
 	}
 	if err == nil {
 		err = e.saveState(runfile.StateRunning, nil)

@@ -282,6 +282,9 @@ func settle(dir string) error {
 	if r.IsSuite() {
 		return endSuite(dir, r, Formats, r.EndedAt)
 	}
+	if err := scrubFiles(secretsLeftIn(dir), dir, r); err != nil {
+		return err
+	}
 	if abandoned {
 		seen, err := history.Load(filepath.Join(dir, HistoryFile))
 		if err != nil {

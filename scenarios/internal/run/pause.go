@@ -8,6 +8,7 @@ import (
 
 	"github.com/ister-mq/ister/internal/feature/runfile"
 	"github.com/ister-mq/ister/internal/leaf/invocation"
+	"github.com/ister-mq/ister/scenarios/internal/secret"
 	"github.com/ister-mq/ister/scenarios/internal/spec"
 	"github.com/ister-mq/ister/scenarios/internal/verb"
 )
@@ -30,6 +31,10 @@ const PauseMax = time.Hour
 func (e *engine) saveState(state string, pause *runfile.Pause) error {
 	isBeforeFrom := e.options.From != "" && !e.hasReachedFrom
 	willPause := state == runfile.StateRunning && (e.mode == PauseEach || isBeforeFrom)
+	pause, err := secret.Clean(e.secrets, pause)
+	if err != nil {
+		return err
+	}
 	return runfile.SaveState(e.dir, e.record.ID, state, pause, e.left, willPause)
 }
 
@@ -88,7 +93,7 @@ func (e *engine) pause(ctx context.Context, p runfile.Pause) (runfile.Order, err
 		p.Next[1].Why = "finish the run: cleanup and verdict"
 	}
 	// The record has what was judged since the last step.
-	if err := e.record.Save(e.dir); err != nil {
+	if err := e.saveRecord(); err != nil {
 		return runfile.Order{}, err
 	}
 	// The state comes before the event: who sees the event may give an order at once.

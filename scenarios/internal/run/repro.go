@@ -1,6 +1,7 @@
 package run
 
 import (
+	"bytes"
 	"cmp"
 	"fmt"
 	"maps"
@@ -10,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/ister-mq/ister/internal/leaf/invocation"
+	"github.com/ister-mq/ister/scenarios/internal/secret"
 	"github.com/ister-mq/ister/setups"
 )
 
@@ -22,12 +24,18 @@ const reproName = "repro.sh"
 func keepsSource(o Options) bool { return o.Named != "" && o.Repro == "" }
 
 // saveRepro writes the script that repeats a run into its directory, with the scenario's files.
-func saveRepro(dir string, o Options) error {
+func saveRepro(dir string, o Options, secrets *secret.Scrubber) error {
 	if !keepsSource(o) {
-		return writeReproScript(dir, repro(o))
+		return writeReproScript(dir, secrets.Shell(repro(o)))
 	}
 	main, files := o.Scenario.Files()
-	for name, text := range files {
+	// The script runs the copy, wherever the directory is by then.
+	command := invocation.Runner + ` run "$(dirname "$0")"/` + ShellWord(sourceName+"/"+main) + " " + reproFlags(o)
+	for name, source := range files {
+		text := []byte(secrets.Text(string(source)))
+		if !bytes.Equal(text, source) { // The copy lacks a secret, so only the original can be run.
+			command = repro(o)
+		}
 		path := filepath.Join(dir, sourceName, filepath.FromSlash(name))
 		err := os.MkdirAll(filepath.Dir(path), 0o700)
 		if err == nil {
@@ -37,9 +45,7 @@ func saveRepro(dir string, o Options) error {
 			return fmt.Errorf("keep the scenario's file: %w", err)
 		}
 	}
-	// The script runs the copy, wherever the directory is by then.
-	file := `"$(dirname "$0")"/` + ShellWord(sourceName+"/"+main)
-	return writeReproScript(dir, invocation.Runner+" run "+file+" "+reproFlags(o))
+	return writeReproScript(dir, secrets.Shell(command))
 }
 
 // supplyRepro gives an abandoned run its script, which earlier releases wrote only at the end.

@@ -84,6 +84,7 @@ func (e *engine) do(
 	e.mu.Unlock()
 	if err == nil {
 		record.Inputs, record.Command = plain(with), commandOf(s, v, with)
+		e.secrets.Learn(record.Inputs)
 	}
 	shown := record
 	e.log.Add(runfile.Event{Kind: runfile.StepStarted, Stage: stage, Step: &shown})
@@ -120,6 +121,7 @@ func (e *engine) do(
 	e.unproven[s.ID] = err != nil
 	if out != nil {
 		record.Outputs = plain(out)
+		e.secrets.Learn(record.Outputs)
 		if err == nil || ctx.Err() == nil { // what an interrupt cut short is no value to judge
 			e.values[s.ID] = out
 		}
@@ -140,7 +142,7 @@ func (e *engine) endStep(record runfile.Step, began time.Time, err error) error 
 	e.record.Steps = append(e.record.Steps, record)
 	e.log.Add(runfile.Event{Kind: runfile.StepEnded, Stage: record.Stage, Step: &record})
 	// The record on disk stays near the truth for `runs` and `stop`.
-	if err := e.record.Save(e.dir); err != nil {
+	if err := e.saveRecord(); err != nil {
 		return &evidenceError{err}
 	}
 	return nil
@@ -235,7 +237,7 @@ func (e *engine) perform(ctx context.Context, s *spec.Step, v *verb.Verb, with m
 		return nil, err
 	}
 	if v.Disturbs {
-		handle, err := e.env.BeginDisturbance(ctx, s.Use, fmt.Sprint(plain(with)))
+		handle, err := e.env.BeginDisturbance(ctx, s.Use, e.secrets.Text(fmt.Sprint(plain(with))))
 		if s.Undo == nil {
 			defer e.env.Recorder.EndDisturbance(handle)
 		} else {

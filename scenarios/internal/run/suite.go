@@ -14,6 +14,7 @@ import (
 	"github.com/ister-mq/ister/internal/leaf/atomicfile"
 	"github.com/ister-mq/ister/internal/leaf/xslices"
 	"github.com/ister-mq/ister/scenarios/internal/report"
+	"github.com/ister-mq/ister/scenarios/internal/secret"
 	"github.com/ister-mq/ister/setups/process"
 )
 
@@ -27,6 +28,7 @@ type Suite struct {
 	Record *runfile.Run
 
 	formats []string
+	secrets *secret.Scrubber
 	events  *os.File
 	log     *runfile.EventLog
 	err     error // the first failure to write
@@ -43,20 +45,26 @@ func BeginSuite(options Options, repro string, cells []runfile.Cell) (*Suite, er
 	if err != nil {
 		return nil, fmt.Errorf("make the list of events: %w", err)
 	}
-	s := &Suite{formats: options.Reports, events: events, log: runfile.NewEventLog(events, now, nil)}
+	s := &Suite{formats: options.Reports, secrets: secret.New(os.Environ()), events: events}
+	s.secrets.Spare(dir)
+	s.secrets.Learn(repro)
+	for _, cell := range cells {
+		s.secrets.Learn(cell.Row)
+	}
+	s.log = runfile.NewEventLog(cleanEvents{secrets: s.secrets, file: events}, now, nil)
 	s.Record = &runfile.Run{
 		SchemaVersion: runfile.SchemaVersion, ID: id, Directory: dir, Cells: cells,
 		Scenario: distinct(cells, func(c runfile.Cell) string { return c.Scenario }),
 		Setup:    distinct(cells, func(c runfile.Cell) string { return c.Setup }),
 		Verdict:  runfile.Running, ExitCode: runfile.ExitInterrupted,
-		Seed: options.Seed, StartedAt: now.UTC(), Versions: versions(), Repro: repro,
+		Seed: options.Seed, StartedAt: now.UTC(), Versions: versions(), Repro: s.secrets.Shell(repro),
 		Runner:   runfile.Process{PID: os.Getpid(), Started: process.StartTime(os.Getpid())},
 		Criteria: []runfile.Check{}, Guards: []runfile.Check{}, Steps: []runfile.Step{},
 	}
 	s.log.Add(runfile.Event{Kind: runfile.RunStarted, Text: "suite " + id})
 	s.log.Add(runfile.Event{Kind: runfile.StageStarted, Stage: suiteName, Judged: true})
 	s.keep(runfile.SaveState(dir, id, runfile.StateRunning, nil, nil, false))
-	s.keep(saveSuite(dir, s.Record, s.formats))
+	s.keep(saveSuite(dir, s.cleanRecord(), s.formats))
 	if s.err != nil {
 		return nil, errors.Join(s.err, events.Close())
 	}
@@ -75,13 +83,26 @@ func distinct(cells []runfile.Cell, of func(runfile.Cell) string) string {
 
 func (s *Suite) keep(err error) { s.err = cmp.Or(s.err, err) }
 
+// cleanRecord is the record without secrets. The caller's pointers to the cells of Record stay good.
+func (s *Suite) cleanRecord() *runfile.Run {
+	clean, err := secret.Clean(s.secrets, s.Record)
+	if err != nil {
+		s.keep(err)
+		return &runfile.Run{ID: s.Record.ID}
+	}
+	return clean
+}
+
+// NameOf returns the name of a cell without the secrets among its parameters.
+func (s *Suite) NameOf(cell *runfile.Cell) string { return s.secrets.Text(cell.Name()) }
+
 // RunBegun notes the run that a cell of the record has begun.
 func (s *Suite) RunBegun(cell *runfile.Cell, id string) {
 	if cell.Latest == "" {
 		s.log.Add(runfile.Event{Kind: runfile.StepStarted, Stage: suiteName, Step: stepOfCell(cell)})
 	}
 	cell.Latest = id
-	s.keep(s.Record.Save(s.Record.Directory))
+	s.keep(s.cleanRecord().Save(s.Record.Directory))
 }
 
 // RunEnded adds the result of a run to its cell. parts are the aspects that get a result of their own.
@@ -107,7 +128,7 @@ func (s *Suite) CellEnded(cell *runfile.Cell) {
 		step.Status, step.Error = runfile.StepFailed, cell.Status()+": "+cell.Summary()
 	}
 	s.log.Add(runfile.Event{Kind: runfile.StepEnded, Stage: suiteName, Step: step})
-	s.keep(saveSuite(s.Record.Directory, s.Record, s.formats))
+	s.keep(saveSuite(s.Record.Directory, s.cleanRecord(), s.formats))
 }
 
 // stepOfCell is a cell as those who follow the suite see it.
@@ -130,6 +151,9 @@ func (s *Suite) End(isInterrupted bool) error {
 	}
 	r.Verdict = runfile.VerdictOf(r.ExitCode)
 	s.log.Add(runfile.Event{Kind: runfile.RunEnded, Text: string(r.Verdict)})
+	if err := scrubRecord(s.secrets, r); err != nil {
+		return errors.Join(err, s.events.Close())
+	}
 	return errors.Join(s.err, s.log.Err(), s.events.Close(), endSuite(r.Directory, r, s.formats, time.Now()))
 }
 

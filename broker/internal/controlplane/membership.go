@@ -39,7 +39,7 @@ type nodeRequest struct {
 type removeRequest struct {
 	Node    model.NodeID             `json:"node"`
 	Options membership.RemoveOptions `json:"options"`
-	// isStoreJudged: the caller has checked the remote store, and may have been told to skip what it found.
+	// isStoreJudged: the caller has checked the remote store.
 	isStoreJudged bool
 }
 

@@ -87,8 +87,14 @@ func distinct(all []refusal.Finding) []refusal.Finding {
 }
 
 // CheckSkip refuses a value that is not a reason code, such as "all". Each finding has to be skipped by its own code.
+// It also refuses the one finding that guards the last copy of records.
 func CheckSkip(codes []refusal.Reason) error {
 	for _, code := range codes {
+		if code == refusal.StoreDamaged {
+			return refusal.New(refusal.InvalidArgument, "skip",
+				fmt.Sprintf("%s cannot be skipped: the broker may have the last copy of records", code),
+				"put the objects back, or give the records up with `topics delete-records`")
+		}
 		if !slices.Contains(refusal.Reasons(), code) {
 			return refusal.New(refusal.InvalidArgument, "skip", fmt.Sprintf("%q is not the code of a finding", code), "give the codes that the preflight prints, each by itself")
 		}

@@ -106,17 +106,16 @@ func TestAStandbyNamesTheSchemaIDsThatDoNotKeepTheirMeaning(t *testing.T) {
 	s.standby.register("weather-value", numbered(2))
 	s.source.createTopic("orders", string(withID(id)), string(withID(ofAnotherRegistry)))
 	s.follow(nil)
-	s.shows("2+0")
 	problem := func() string {
 		r, err := s.standby.admin.Topics.GetStandby(s.standby.context(), &adminv1.GetStandbyRequest{Name: "copy"})
 		s.must(r, err)
 		return r.GetStandby().GetSchemasProblem()
 	}
-	// A registry that is slow holds no record up. The standby then says that, until it has tried again.
+	// The standby says that a registry is slow, until it has tried again.
 	var told string
 	eventually(t, "both registries have answered in time", func() bool {
 		told = problem()
-		return !slices.ContainsFunc([]string{"may give the ids", "have not all arrived", "could not be read"},
+		return told != "" && !slices.ContainsFunc([]string{"may give the ids", "have not all arrived", "could not be read"},
 			func(late string) bool { return strings.Contains(told, late) })
 	})
 	for _, want := range []string{"ids 1, which stand for other schemas", "delete weather-value", "ids 77,", "import"} {
@@ -124,6 +123,7 @@ func TestAStandbyNamesTheSchemaIDsThatDoNotKeepTheirMeaning(t *testing.T) {
 			t.Errorf("got %q, expected %q in it", told, want)
 		}
 	}
+	s.shows("0+2")
 	if given := s.standby.register("new-value", numbered(3)); given <= ofAnotherRegistry {
 		t.Errorf("id %d was given", given)
 	}
@@ -137,6 +137,7 @@ func TestAStandbyNamesTheSchemaIDsThatDoNotKeepTheirMeaning(t *testing.T) {
 	s.must(s.standby.admin.Schemas().Import(s.standby.context(), export, false))
 	eventually(t, "doing as advised ends the problem", func() bool { return problem() == "" })
 	s.standby.expectSameSchemas(s.source, id)
+	s.shows("2+0")
 }
 
 func TestAGroupThatHasMovedToTheStandbyStaysWhereItIs(t *testing.T) {

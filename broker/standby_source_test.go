@@ -242,3 +242,34 @@ func TestRecordsThatOnlyTheStandbyHasDeletedAreMissing(t *testing.T) {
 		}
 	}
 }
+
+func TestAStandbyKeepsWhatItsSourceKeepsLater(t *testing.T) {
+	t.Parallel()
+	const week, month, year = "604800000", "2592000000", "31536000000"
+	source := newTestCluster(t, 1)
+	standbyPair{t, source, source}.create(1, map[string]string{"retention.ms": month})
+	clusters := []*testCluster{source, newTestCluster(t, 1)}
+	keeps := func(c *testCluster, topic string) string {
+		value, _ := c.nodes[0].broker.node.Image().TopicByKafkaName(topic).Setting("retention.ms")
+		return value
+	}
+	for _, c := range clusters {
+		standbyPair{t, source, c}.follow(nil)
+		from := c.nodes[0].broker.node.Image().TopicByKafkaName("copy").Follows
+		c.mustFollow(&adminv1.FollowTopicRequest{
+			Name: "short", Source: &adminv1.Source{Topic: from.Topic, Cluster: from.Cluster},
+			Config: map[string]string{"retention.ms": week},
+		})
+		eventually(t, "the retention arrives", func() bool { return keeps(c, "copy") == month })
+	}
+	clusters[1].restartAfter(func(string) {
+		longer := &adminv1.AlterTopicRequest{Name: "orders", Config: map[string]string{"retention.ms": year}}
+		source.mustNot(ignoreResult(source.admin.Topics.AlterTopic(source.context(), longer)))
+	})
+	for _, c := range clusters {
+		eventually(t, "the longer retention arrives", func() bool { return keeps(c, "copy") == year })
+		if got := keeps(c, "short"); got != week {
+			t.Errorf("a standby that was told to keep less has the retention %s", got)
+		}
+	}
+}

@@ -853,9 +853,8 @@ func (x *StandbyPartition) GetSourceStartOffset() int64 {
 type PromoteTopicRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// force promotes also while the source answers, provided that it takes no more
-	// records and the standby has all of them; and when the source is lost and not
-	// everything is known of the standby.
+	// force promotes while the source answers, provided that it takes no more
+	// records and the standby has all of them.
 	Force  bool `protobuf:"varint,2,opt,name=force,proto3" json:"force,omitempty"`
 	DryRun bool `protobuf:"varint,3,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
 	// accept_data_loss promotes whatever the standby lacks. It implies force.

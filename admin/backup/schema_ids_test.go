@@ -14,8 +14,10 @@ func TestEveryIDOfTheBackupIsFoundInItsRecords(t *testing.T) {
 	for _, id := range []int32{1, afterRegistryLoss} {
 		data := new(fakeLog).add(-1, 0, kmsg.Record{Key: named(binaryKey), Value: named(id)})
 		sought := map[int32]bool{id: true}
-		if found := schemaIDsIn(data, 0, sought); !maps.Equal(found, sought) {
-			t.Errorf("got %v, expected id %d alone", found, id)
+		s := &idSurvey{saved: sought, savedNext: id + 1, named: map[int32]bool{}}
+		s.readHere = func() (registryIndex, error) { return registryIndex{}, nil }
+		if err := s.add(data, 0, []string{"t"}); err != nil || !maps.Equal(s.named, sought) {
+			t.Errorf("got %v and %v, expected id %d alone", s.named, err, id)
 		}
 	}
 }

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -17,15 +16,11 @@ import (
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/client"
+	"github.com/ister-mq/ister/internal/feature/schema"
 )
 
-const (
-	// levelOfSchemas is the format level from which a cluster has a schema registry.
-	levelOfSchemas = 3
-	// idGap is how many schema ids a restore skips. The old cluster may have assigned more ids after the backup, and
-	// applications may still have them cached. Those ids must not be reused for other schemas.
-	idGap = 10_000
-)
+// levelOfSchemas is the format level from which a cluster has a schema registry.
+const levelOfSchemas = 3
 
 // saveSchemas must run after the backup has fixed its log end offsets, so that it saves the schema of every record.
 func (o Options) saveSchemas(ctx context.Context, m *Manifest) error {
@@ -87,29 +82,21 @@ func (m *Manifest) allSchemas() (all client.SchemaExport) {
 }
 
 // wantedSchemas returns the schemas that the restored records may need, or nil. Subject names are not enough to find
-// them, because the records of a dead-letter topic or a standby were written for another topic. So it also reads the
-// schema ids in the records.
-func (r *restore) wantedSchemas(ctx context.Context) (*client.SchemaExport, error) {
+// them, because the records of a dead-letter topic or a standby were written for another topic. So it also takes the
+// ids that the records name.
+func (r *restore) wantedSchemas(ctx context.Context, ids map[int32]bool) *client.SchemaExport {
 	if len(r.what.Topics) == 0 && len(r.manifest.Only) == 0 {
-		return r.manifest.Schemas, nil
+		return r.manifest.Schemas
 	}
 	all := r.manifest.allSchemas()
 	byName := schemasOf(all, topicsOf(r.targets))
 	others := versionsBeside(byName, all.Versions)
 	if len(others) == 0 {
-		return byName, nil
+		return byName
 	}
 	if lacking, err := r.Admin.Schemas().Import(ctx, client.SchemaExport{Versions: all.Versions}, true); err == nil &&
 		lacking == 0 {
-		return byName, nil
-	}
-	sought := map[int32]bool{}
-	for _, v := range others {
-		sought[v.ID] = true
-	}
-	ids, err := schemaIDs(ctx, r.Store, topicsOf(r.pending()), sought)
-	if err != nil {
-		return nil, err
+		return byName
 	}
 	isWanted := map[string]bool{}
 	for i := 0; byName != nil && i < len(byName.Versions); i++ {
@@ -117,12 +104,17 @@ func (r *restore) wantedSchemas(ctx context.Context) (*client.SchemaExport, erro
 		delete(ids, byName.Versions[i].ID)
 	}
 	if others = slices.DeleteFunc(others, func(v client.Schema) bool { return !ids[v.ID] }); len(others) == 0 {
-		return byName, nil
+		return byName
 	}
 	for _, v := range others {
 		isWanted[v.Subject] = true
 	}
-	return new(all.Only(func(subject string) bool { return isWanted[subject] })), nil
+	return new(all.Only(func(subject string) bool { return isWanted[subject] }))
+}
+
+// savedAs is the topic of the backup that t restores, maybe under another name.
+func (m *Manifest) savedAs(t Topic) Topic {
+	return m.Topics[slices.IndexFunc(m.Topics, func(saved Topic) bool { return saved.ID == t.ID })]
 }
 
 // nameSubjects copies the subjects of a topic that is restored under another name to that new name. Without them, the
@@ -133,7 +125,7 @@ func (r *restore) nameSubjects(ctx context.Context) error {
 		return nil
 	}
 	t := r.pending()[0]
-	saved := r.manifest.Topics[slices.IndexFunc(r.manifest.Topics, func(saved Topic) bool { return saved.ID == t.ID })]
+	saved := r.manifest.savedAs(t.Topic)
 	for _, part := range []string{"key", "value"} {
 		from, to := saved.KafkaName+"-"+part, t.KafkaName+"-"+part
 		if cmp.Or(t.Config[part+".schema.validation"], "off") == "off" {
@@ -156,16 +148,23 @@ func (r *restore) nameSubjects(ctx context.Context) error {
 }
 
 // restoreSchemas must run before all other changes, so that no record is read while its schema id means another schema.
-func (r *restore) restoreSchemas(ctx context.Context) (err error) {
-	if r.what.WithoutSchemas {
-		return nil
-	}
-	wanted, err := r.wantedSchemas(ctx)
-	if wanted == nil {
+func (r *restore) restoreSchemas(ctx context.Context) error {
+	survey, err := r.surveyIDs(ctx)
+	if err != nil {
 		return err
 	}
+	var wanted *client.SchemaExport
+	if !r.what.WithoutSchemas {
+		if err := r.judgeClash(ctx, survey.clash); err != nil {
+			return err
+		}
+		wanted = r.wantedSchemas(ctx, survey.named)
+	}
+	if wanted == nil {
+		return r.reserveIDs(ctx, survey)
+	}
 	export := *wanted
-	export.NextID = int32(min(int64(export.NextID)+idGap, math.MaxInt32))
+	export.NextID = schema.NextIDAfter(max(export.NextID, survey.highest))
 	r.schemas, err = r.Admin.Schemas().Import(ctx, export, r.what.DryRun)
 	refused := client.AsRefusal(err)
 	if refused == nil || refused.Kind == adminv1.Refusal_UNAVAILABLE {
@@ -178,6 +177,37 @@ func (r *restore) restoreSchemas(ctx context.Context) (err error) {
 	}
 	refused.Advice = strings.TrimPrefix(refused.Advice+", or restore with --without-schemas", ", or ")
 	return refused
+}
+
+// judgeClash returns a clash of ids, unless the backup is of this cluster. A restore then changes no meaning.
+func (r *restore) judgeClash(ctx context.Context, clash error) error {
+	if clash == nil {
+		return nil
+	}
+	status, err := r.Admin.Cluster.GetStatus(ctx, &adminv1.GetStatusRequest{})
+	if err != nil || status.GetClusterId() == r.manifest.Cluster {
+		return err
+	}
+	return clash
+}
+
+// reserveIDs makes the registry skip the ids of records that come back without schemas.
+func (r *restore) reserveIDs(ctx context.Context, survey *idSurvey) error {
+	if survey.highest == 0 {
+		return nil
+	}
+	next := schema.NextIDAfter(survey.highest)
+	if here, err := survey.readHere(); err != nil || here.next >= next {
+		return err
+	}
+	upgrade, err := r.Admin.Cluster.GetUpgrade(ctx, &adminv1.GetUpgradeRequest{})
+	if err == nil && upgrade.GetLevel() >= levelOfSchemas {
+		_, err = r.Admin.Schemas().Import(ctx, client.SchemaExport{NextID: next}, r.what.DryRun)
+	}
+	if err != nil && !r.what.WithoutSchemas { // That flag is the way past a registry that fails or is not allowed.
+		return fmt.Errorf("reserve the schema ids in the records, or restore with --without-schemas: %w", err)
+	}
+	return nil
 }
 
 // salvageSchemas reads the registry from the best replica of its topic, since that topic may have no leader without a

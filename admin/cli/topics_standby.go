@@ -74,13 +74,16 @@ func (a *app) topicsPromoteCommand() *cobra.Command {
 		Long: `Let clients write to a standby topic when its source is lost.
 
 It follows the source no longer, and cannot do so again. Records have the offsets that
-they had, and consumer groups go on where they were. While the source answers this is
-refused: its producers would write to two topics. For a planned change stop them and give
---force: it waits some seconds for the last records and committed offsets, and refuses, naming
-the offsets, when any are missing. --accept-data-loss promotes without them.`,
-		Example: `  ister admin topics promote orders --dry-run
-  ister admin topics promote orders
-  ister admin topics promote orders --force`,
+they had, and consumer groups go on where they were.
+
+For a planned change, stop the source's producers and give --force: it waits some seconds
+for the last records and committed offsets, and refuses unless the source confirms that
+none are missing. Without a flag, only the standby of a deleted source is promoted.
+A source that does not answer may have records that the standby lacks. Only
+--accept-data-loss gives those up.`,
+		Example: `  ister admin topics promote orders --force
+  ister admin topics promote orders --accept-data-loss --dry-run
+  ister admin topics promote orders --accept-data-loss`,
 		Args: oneArgument("NAME", topicExample), ValidArgsFunction: a.complete(topicNames),
 		RunE: a.run(func(c *call) error {
 			request.Name = c.args[0]
@@ -95,8 +98,9 @@ the offsets, when any are missing. --accept-data-loss promotes without them.`,
 			})
 		}),
 	}
-	c.Flags().BoolVar(&request.Force, "force", false, "also while the source answers, once the standby has all of it")
-	c.Flags().BoolVar(&request.AcceptDataLoss, "accept-data-loss", false, "also when records of the source are missing")
+	c.Flags().BoolVar(&request.Force, "force", false, "while the source answers, once the standby has all of it")
+	c.Flags().BoolVar(&request.AcceptDataLoss, "accept-data-loss", false,
+		"also when records of the source are missing, or may be")
 	dryRunFlag(c, &request.DryRun)
 	return c
 }

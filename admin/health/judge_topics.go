@@ -191,11 +191,11 @@ func (j *judge) standbys() {
 	}
 	for _, topic := range slices.Sorted(maps.Keys(behind)) {
 		name := j.fullName(topic)
-		const hasStopped = "it has stopped because the source has lost records"
+		const hasStopped = "its source is lost for good, or has lost records"
 		steps := advice.Advice{
 			advice.Run("%s says why", "topics", "standby", name),
-			advice.Run("%s lets clients write to it when its source is lost", "topics", "promote", name).
-				If("its source is lost"),
+			advice.Run("%s lets clients write to it when its source was deleted", "topics", "promote", name).
+				If("its source was deleted"),
 			advice.Run("If "+hasStopped+", keep what it has with %s", "topics", "promote", name, "--accept-data-loss").
 				If(hasStopped).Losing(),
 			advice.Say(", or delete it and follow anew, which loses the records that only the standby has").

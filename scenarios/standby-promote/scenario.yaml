@@ -76,7 +76,7 @@ aspects:
       - {id: wiped, title: Lose its disk, broker.wipe: {broker: "${cluster.names[3]}"}}
       - {id: wiped_too, title: Lose the other disk, broker.wipe: {broker: "${cluster.names[4]}"}}
       - {id: blind, title: Ask what the standby lacks, standby.status: {topic: "${standby.topic}"}}
-      - {id: promoted, title: Promote the standby, standby.promote: {name: /default/orders-standby, load: "${load.id}"}, otherwise: "`ister admin topics standby` says what is not known"}
+      - {id: promoted, title: Promote the standby, standby.promote: {name: /default/orders-standby, load: "${load.id}", accept_data_loss: true}, otherwise: "`ister admin topics standby` says what is not known"}
       - {id: writers, title: Write to it, load.start: {id: after, topics: ["${standby.topic}"], rate: "${params.rate}", consume: false}}
       - {id: written, title: Write records, load.wait: {load: "${writers.id}", acked: "${params.rate * 2}"}}
       - {id: stopped, title: Stop writing, load.stop: {load: "${writers.id}"}}

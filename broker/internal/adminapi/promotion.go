@@ -87,7 +87,6 @@ type promotion struct {
 
 // run returns how far the standby was when it was promoted.
 func (p *promotion) run(ctx context.Context, force, acceptsLoss bool) (StandbyStatus, error) {
-	began := time.Now()
 	status := p.backend.StandbyStatus(ctx, p.topic)
 	var err error
 	switch {
@@ -99,7 +98,7 @@ func (p *promotion) run(ctx context.Context, force, acceptsLoss bool) (StandbySt
 			}
 		}
 	case force:
-		status, err = p.catchUp(ctx, status, began)
+		status, err = p.catchUp(ctx, status)
 	default:
 		err = judgeLoss(p.topic, status)
 	}
@@ -139,31 +138,21 @@ func (p *promotion) carryGroups(ctx context.Context) error {
 	return p.backend.CarryGroups(ctx, p.topic)
 }
 
-// catchUp waits until a source that is not lost takes no records, and the standby has all of its records and positions.
-func (p *promotion) catchUp(ctx context.Context, status StandbyStatus, began time.Time) (StandbyStatus, error) {
+// catchUp waits until the source answers and takes no records, and the standby has all of its records and positions.
+func (p *promotion) catchUp(ctx context.Context, status StandbyStatus) (StandbyStatus, error) {
 	deadline := time.Now().Add(catchUpWait)
-	status, err := p.learnFate(ctx, status, began)
-	if err != nil {
-		return status, err
-	}
-	for isAlive(status) {
+	for {
 		before := status
+		var err error
 		if status, err = p.lookAgain(ctx); err != nil {
 			return before, err
 		}
-		t := p.topic
-		if !isAlive(status) {
-			// A planned change must not turn into a failover by itself: the source may only be slow.
-			return status, refusal.New(refusal.NotInSync, t.Name,
-				fmt.Sprintf("%s has stopped answering, so the standby may lack records", t.Follows),
-				"repeat when it answers again; if it is lost, repeat without --force")
-		}
-		if err = judgeWhole(t, before, status); err == nil {
+		if err = judgeWhole(p.topic, before, status); err == nil {
 			if err = p.carryGroups(ctx); err == nil {
 				status.GroupsProblem = ""
-				break
+				return status, nil
 			}
-			err = refusal.New(refusal.NotInSync, t.Name,
+			err = refusal.New(refusal.NotInSync, p.topic.Name,
 				fmt.Sprintf("the positions of groups have not all arrived: %v", err),
 				"repeat, or give --accept-data-loss to go on with the positions that are here")
 		}
@@ -171,18 +160,6 @@ func (p *promotion) catchUp(ctx context.Context, status StandbyStatus, began tim
 			return status, err
 		}
 	}
-	return status, nil
-}
-
-// learnFate waits until a source that has been silent since began either answers or counts as lost. The leaders may
-// know that already.
-func (p *promotion) learnFate(ctx context.Context, status StandbyStatus, began time.Time) (_ StandbyStatus, err error) {
-	for !isAlive(status) && judgeLoss(p.topic, status) != nil && time.Since(began) < sourceAliveFor {
-		if status, err = p.lookAgain(ctx); err != nil {
-			break
-		}
-	}
-	return status, err
 }
 
 // lookAgain returns the status after quietFor.
@@ -209,7 +186,17 @@ func isAlive(status StandbyStatus) bool {
 	})
 }
 
-// judgeLoss refuses to promote a standby whose source may still be written to, or whose state is unknown.
+// acceptAdvice ends the advice of a refusal that only the acceptance of a loss overrides.
+const acceptAdvice = "to promote it all the same, give --accept-data-loss"
+
+// errSilent refuses to take a source that does not answer for one that has no further records.
+func errSilent(t *metadata.Topic) error {
+	return refusal.New(refusal.NotInSync, t.Name,
+		fmt.Sprintf("%s does not answer, so it may have records that the standby lacks", t.Follows),
+		"repeat with --force when it answers again; if it is lost for good, give --accept-data-loss")
+}
+
+// judgeLoss refuses to promote a standby unless its source was deleted, and no record is known to be missing.
 func judgeLoss(t *metadata.Topic, status StandbyStatus) error {
 	if isAlive(status) {
 		message := fmt.Sprintf("%s answers, and its producers would write to two topics", t.Follows)
@@ -220,11 +207,15 @@ func judgeLoss(t *metadata.Topic, status StandbyStatus) error {
 		return refusal.New(refusal.SourceAlive, t.Name, message,
 			"if it is lost, repeat in some seconds; otherwise stop its producers and repeat with --force")
 	}
+	if !status.IsSourceDeleted {
+		return errSilent(t)
+	}
+	var missing []string
 	for _, p := range status.Partitions {
 		subject := fmt.Sprintf("%s/%d", t.Name, p.Partition)
 		if p.End == nil {
 			return refusal.New(refusal.UnknownHealth, subject, fmt.Sprintf("partition %d: %s", p.Partition, p.Problem),
-				"wait until it has a leader that answers, or repeat with --force")
+				"wait until it has a leader that answers; "+acceptAdvice)
 		}
 		if p.Seen.IsZero() && p.Behind < sourceAliveFor {
 			return refusal.New(refusal.UnknownHealth, subject,
@@ -232,8 +223,25 @@ func judgeLoss(t *metadata.Topic, status StandbyStatus) error {
 					p.Partition),
 				"repeat in some seconds")
 		}
+		if p.LastSourceEnd != nil && *p.LastSourceEnd > *p.End {
+			missing = append(missing,
+				fmt.Sprintf("partition %d lacks the offsets %d to %d", p.Partition, *p.End, *p.LastSourceEnd-1))
+		}
 	}
-	return nil
+	if len(missing) > 0 {
+		return refusal.New(refusal.NotInSync, t.Name,
+			fmt.Sprintf("%s was deleted before all of it had arrived: %s", t.Follows, someOf(missing)), acceptAdvice)
+	}
+	return judgeSchemas(t, status)
+}
+
+// judgeSchemas refuses a standby whose producers, and maybe its records, use an id that means another schema here.
+func judgeSchemas(t *metadata.Topic, status StandbyStatus) error {
+	if !status.HasSchemaClash {
+		return nil
+	}
+	return refusal.New(refusal.NotInSync, t.Name, status.SchemasProblem,
+		"repeat when `topics standby` no longer says so")
 }
 
 // judgeWhole refuses unless the standby has all that the source has, and the source has taken nothing since before.
@@ -250,23 +258,28 @@ func judgeWhole(t *metadata.Topic, before, now StandbyStatus) error {
 			isWritten = true
 		}
 	}
-	const accept = "to promote it all the same, give --accept-data-loss"
 	switch {
+	case now.IsSourceDeleted:
+		return refusal.New(refusal.NotInSync, t.Name,
+			fmt.Sprintf("%s was deleted, so the standby cannot be compared with it", t.Follows),
+			"to keep what the standby has, repeat without --force")
+	case !isAlive(now):
+		return errSilent(t)
 	case isWritten:
 		message := fmt.Sprintf("%s still takes records, which would not arrive", t.Follows)
 		if len(missing) > 0 {
 			message += ": " + someOf(missing)
 		}
-		return refusal.New(refusal.SourceAlive, t.Name, message, "stop its producers and repeat; "+accept)
+		return refusal.New(refusal.SourceAlive, t.Name, message, "stop its producers and repeat; "+acceptAdvice)
 	case len(missing) > 0:
 		return refusal.New(refusal.NotInSync, t.Name,
 			fmt.Sprintf("the standby does not have all of %s: %s", t.Follows, someOf(missing)),
-			"repeat when `topics standby` shows that nothing is lacking; "+accept)
+			"repeat when `topics standby` shows that nothing is lacking; "+acceptAdvice)
 	case !isQuiet:
 		return refusal.New(refusal.NotInSync, t.Name,
 			fmt.Sprintf("it is not known yet whether %s still takes records", t.Follows), "repeat in some seconds")
 	}
-	return nil
+	return judgeSchemas(t, now)
 }
 
 // shortfall says what a partition lacks; "": nothing.

@@ -17,6 +17,10 @@ var silentLeaders = map[string]func(silent time.Duration) StandbyPartition{
 	"changes all the time": func(time.Duration) StandbyPartition {
 		return StandbyPartition{End: new(model.Offset(5))}
 	},
+	"has seen all of it": func(silent time.Duration) StandbyPartition {
+		end := new(model.Offset(5))
+		return StandbyPartition{End: end, LastSourceEnd: end, Seen: time.Now().Add(-silent), Behind: silent}
+	},
 	"does not report": func(time.Duration) StandbyPartition { return StandbyPartition{} },
 }
 
@@ -33,7 +37,9 @@ func silentSource(silence time.Duration, leader func(time.Duration) StandbyParti
 	}}
 }
 
-func TestNoPromotionTakesAShortSilenceForALostSource(t *testing.T) {
+// The rule: without accept_data_loss, no promotion succeeds while the source may have records that the standby lacks,
+// however long the source is silent. A forced one succeeds if the source answers within its wait.
+func TestNoPromotionTakesASilentSourceForAnEmptyOne(t *testing.T) {
 	const step = 700 * time.Millisecond
 	for name, leader := range silentLeaders {
 		for silence := step; silence < 3*sourceAliveFor; silence += step {
@@ -47,9 +53,10 @@ func TestNoPromotionTakesAShortSilenceForALostSource(t *testing.T) {
 						p.reload = func() (*metadata.Topic, error) { return topic, nil }
 						status, err := p.run(t.Context(), force, false)
 						took := time.Since(began)
-						isEarly := s.isPromoted && status.IsSourceLost && took < sourceAliveFor
-						isLate := took-typedAfter > catchUpWait
-						if isEarly || isLate || force && err != nil {
+						isBlind := s.isPromoted && shortfall(status.Partitions[0]) != ""
+						isLate := took-typedAfter > catchUpWait+quietFor
+						answersInTime := silence-typedAfter <= catchUpWait-quietFor
+						if isBlind || isLate || s.isPromoted != (err == nil) || force && answersInTime && err != nil {
 							t.Errorf("the leader %s, force %v, %v into a silence of %v: promoted %v at %v: %v",
 								name, force, typedAfter, silence, s.isPromoted, took, err)
 						}

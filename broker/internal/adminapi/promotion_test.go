@@ -46,6 +46,16 @@ func TestPromotionNeverLeavesRecordsBehindWithoutAWord(t *testing.T) {
 	whole := func(int, bool) StandbyStatus { return of(has(9, 9)) }
 	unknown := StandbyPartition{Partition: 1, End: new(model.Offset(5)), Behind: time.Minute, Problem: "why"}
 	lost := StandbyStatus{IsSourceLost: true, Partitions: []StandbyPartition{unknown}}
+	deletedAt := func(end model.Offset) script {
+		p := unknown
+		p.LastSourceEnd = &end
+		return always(StandbyStatus{IsSourceLost: true, IsSourceDeleted: true, Partitions: []StandbyPartition{p}})
+	}
+	clashes := func(int, bool) StandbyStatus {
+		status := of(has(9, 9))
+		status.HasSchemaClash, status.SchemasProblem = true, "id 1 is taken"
+		return status
+	}
 	seenByLeaders := func(int, bool) StandbyStatus {
 		p := unknown
 		p.Seen = time.Now()
@@ -59,8 +69,14 @@ func TestPromotionNeverLeavesRecordsBehindWithoutAWord(t *testing.T) {
 		isPromoted         bool
 		says               string
 	}{
-		{name: "lost", status: always(lost), isPromoted: true},
-		{name: "lost, forced", status: always(lost), force: true, isPromoted: true},
+		{name: "silent", status: always(lost), says: "--accept-data-loss"},
+		{name: "silent, forced", status: always(lost), force: true, says: "--accept-data-loss"},
+		{name: "silent, accepted", status: always(lost), acceptsLoss: true, isPromoted: true},
+		{name: "deleted", status: deletedAt(5), isPromoted: true},
+		{name: "deleted, forced", status: deletedAt(5), force: true, says: "was deleted"},
+		{name: "deleted with more", status: deletedAt(9), says: "partition 1 lacks the offsets 5 to 8"},
+		{name: "deleted with more, accepted", status: deletedAt(9), acceptsLoss: true, isPromoted: true},
+		{name: "a schema id clashes", status: clashes, force: true, says: "id 1 is taken"},
 		{name: "alive", status: whole, says: "SOURCE_ALIVE"},
 		{name: "refuses the login", status: always(of(unknown)), says: "SOURCE_ALIVE"},
 		{name: "whole", status: whole, force: true, isPromoted: true},
@@ -68,7 +84,7 @@ func TestPromotionNeverLeavesRecordsBehindWithoutAWord(t *testing.T) {
 			status: func(looks int, _ bool) StandbyStatus { return of(has(min(5+looks, 9), 9)) }},
 		{name: "stuck", force: true, says: "partition 0 lacks the offsets 5 to 8",
 			status: func(int, bool) StandbyStatus { return of(has(5, 9)) }},
-		{name: "stalls during the wait", force: true, says: "has stopped answering",
+		{name: "stalls during the wait", force: true, says: "does not answer",
 			status: func(looks int, _ bool) StandbyStatus {
 				if looks < 3 {
 					return of(has(5, 9))

@@ -20,7 +20,7 @@ type Standbys interface {
 	// StandbyStatus asks the leaders of a standby topic and its source. It takes some seconds at most.
 	StandbyStatus(ctx context.Context, t *metadata.Topic) StandbyStatus
 	// CarryGroups gives every group the position in the standby that it has at the source now. The standby
-	// also gets the schemas that the source has now, as far as they can be read.
+	// also gets the schemas and the retention that the source has now, as far as they can be read.
 	CarryGroups(ctx context.Context, t *metadata.Topic) error
 }
 
@@ -29,10 +29,14 @@ type StandbyStatus struct {
 	// Partitions has those of the standby and of its source, by index.
 	Partitions []StandbyPartition
 	// IsSourceLost: the source is deleted, or nobody answers for any of its partitions. One that refuses is not lost.
-	IsSourceLost  bool
-	GroupsProblem string
+	IsSourceLost bool
+	// IsSourceDeleted narrows IsSourceLost: the source's cluster answers, and does not have the topic.
+	IsSourceDeleted bool
+	GroupsProblem   string
 	// SchemasProblem says which schema ids in the records do not mean here what they mean at the source.
 	SchemasProblem string
+	// HasSchemaClash reports that an id of the source topic's subjects stands for another schema here.
+	HasSchemaClash bool
 }
 
 // StandbyPartition is how far one partition is. An offset that is nil is unknown.

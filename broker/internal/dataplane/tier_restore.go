@@ -11,6 +11,7 @@ import (
 
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
+	"github.com/ister-mq/ister/broker/internal/record"
 	"github.com/ister-mq/ister/broker/internal/refusal"
 	"github.com/ister-mq/ister/broker/internal/tier"
 )
@@ -215,9 +216,9 @@ func (nt *nodeTier) switchStore(ctx context.Context, im *metadata.Image, entry *
 }
 
 // Restore creates the topic that the store has under a prefix, with its own name unless one is given. It returns the
-// topic, and the head of each partition.
+// topic, and the head of each partition. admit is called before the topic exists, and may refuse it.
 func (v *StoreVisit) Restore(
-	ctx context.Context, prefix string, name *model.TopicName, isDryRun bool,
+	ctx context.Context, prefix string, name *model.TopicName, isDryRun bool, admit func(StoredRecords) error,
 ) (*metadata.Topic, []metadata.Head, error) {
 	nt, im := v.node, v.node.control.Image()
 	d, err := v.description(ctx, prefix)
@@ -242,11 +243,91 @@ func (v *StoreVisit) Restore(
 	if err := cmp.Or(errs...); err != nil {
 		return nil, nil, v.failed(err)
 	}
+	records := StoredRecords{Name: command.Topic.Name, StoredAs: d.Name, visit: v, command: command}
+	if err := admit(records); err != nil {
+		return nil, nil, err
+	}
 	result, err := nt.control.Propose(ctx, command)
 	if created, isTopic := result.(*metadata.TopicResult); isTopic {
 		return created.Topic, command.Heads, err
 	}
 	return nil, nil, err
+}
+
+// StoredRecords are those of a topic that is about to be restored.
+type StoredRecords struct {
+	Name, StoredAs model.TopicName
+	visit          *StoreVisit
+	command        *metadata.RestoreFromStore
+}
+
+const (
+	// A topic is read whole up to sampleBytes. Of a larger one, sampleReads blocks are read, and at least the first and
+	// the last of each partition.
+	sampleBytes = 16 << 20
+	sampleReads = 32
+	// sampleReadBytes bounds one of those reads.
+	sampleReadBytes = 1 << 20
+)
+
+// Sample calls look, from several goroutines, with batches that are spread over each partition. It passes over objects
+// that are damaged or refused, since the topic is restored with those too.
+func (r StoredRecords) Sample(ctx context.Context, look func(batches []byte)) error {
+	type span struct {
+		place    tier.Place
+		from, to model.Offset
+	}
+	var spans []span
+	heads := r.command.Heads
+	for i := range heads {
+		h := &heads[i]
+		place := tier.Place{Prefix: fmt.Sprintf("%s%d/", r.command.Prefix, i), Head: h}
+		switch {
+		case h.IsEmpty():
+		case h.Bytes <= sampleBytes/int64(len(heads)):
+			spans = append(spans, span{place, h.Start, h.End})
+		default:
+			steps := model.Offset(max(sampleReads/len(heads), 2) - 1)
+			for step := range steps + 1 {
+				from := h.Start + (h.End-1-h.Start)*step/steps
+				spans = append(spans, span{place, from, from + 1})
+			}
+		}
+	}
+	errs := make([]error, len(spans))
+	forEach(storeReadsMax, len(spans), func(i int) {
+		err := r.visit.readSpan(ctx, spans[i].place, spans[i].from, spans[i].to, look)
+		// A dry run has not written the manifests that it had to rebuild.
+		if !errors.Is(err, tier.ErrDamaged) && !tier.MayBeLoss(err) && !r.command.ValidateOnly {
+			errs[i] = err
+		}
+	})
+	return r.visit.failed(cmp.Or(errs...))
+}
+
+// readSpan calls look with the batches of a partition from an offset on, at least up to another.
+func (v *StoreVisit) readSpan(ctx context.Context, p tier.Place, from, to model.Offset, look func([]byte)) error {
+	for from < to {
+		var found tier.Found
+		err := tier.Wait(ctx, func(wake chan<- struct{}) (err error) {
+			found, err = v.store.Read(p, tier.Want{
+				From: from, UpTo: p.Head.End, MaxBytes: sampleReadBytes, AtLeastOne: true, Wake: wake,
+			})
+			return err
+		})
+		if err != nil || len(found.Records) == 0 {
+			return err
+		}
+		look(found.Records)
+		for rest := found.Records; len(rest) > 0; {
+			batch, after, h, err := record.Next(rest)
+			if err != nil || len(batch) == 0 {
+				return err
+			}
+			from, rest = h.NextOffset(), after
+		}
+	}
+	return nil
 }
 
 // Purge begins to delete the objects of a topic that the cluster does not know.

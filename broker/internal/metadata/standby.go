@@ -6,6 +6,7 @@ import (
 	"maps"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/ister-mq/ister/broker/internal/model"
@@ -211,6 +212,65 @@ func (im *Image) follow(c *CreateTopic) (*CreateTopic, error) {
 	delete(taken.Config, KeyRestoreBackup)
 	maps.Copy(taken.Config, c.Config)
 	return &taken, nil
+}
+
+// keepingKeys are the settings that decide which records a topic keeps.
+var keepingKeys = []string{
+	KeyCleanup, KeyRetentionMs, KeyRetentionBytes, KeyDeleteRetention, KeyMinCompactionLag, KeyMaxMessage,
+}
+
+// KeepsMore reports whether a topic keeps every record with one value of a setting that it keeps with another value,
+// and more.
+func KeepsMore(name, value, than string) bool {
+	if name == KeyCleanup { // Each of the two policies deletes less than both together.
+		return strings.Contains(than, ",") && value != "" && !strings.Contains(value, ",")
+	}
+	a, notA := strconv.ParseInt(value, 10, 64)
+	b, notB := strconv.ParseInt(than, 10, 64)
+	return notA == nil && notB == nil && b >= 0 && (a < 0 || a > b) // A negative number means no limit.
+}
+
+// keeps is a setting as it acts on records: a topic that is only compacted has no limit of age or size.
+func (t *Topic) keeps(name string) string {
+	isLimit := name == KeyRetentionMs || name == KeyRetentionBytes
+	if policy, _ := t.Setting(KeyCleanup); isLimit && policy == CleanupCompact {
+		return "-1"
+	}
+	value, _ := t.Setting(name)
+	return value
+}
+
+// standbysKeepingUp configures the standbys of a topic in this cluster, so that they do not delete what the topic keeps
+// after a change. A standby that kept less than the topic before was told to, and stays as it is.
+func (im *Image) standbysKeepingUp(before, after *Topic) (records []Record) {
+	raised := slices.DeleteFunc(slices.Clone(keepingKeys), func(name string) bool {
+		return !KeepsMore(name, after.keeps(name), before.keeps(name))
+	})
+	if len(raised) == 0 {
+		return nil
+	}
+	for _, t := range im.SortedTopics() {
+		// A standby is younger than its source, so the ids rule out a cycle. Below Level3 they are not known.
+		if t.Follows == nil || t.Follows.Cluster != "" || t.Follows.ID != before.ID {
+			continue
+		}
+		changed := *t
+		changed.Config = maps.Clone(t.Config)
+		if changed.Config == nil {
+			changed.Config = map[string]string{}
+		}
+		for _, name := range raised {
+			was, now, own := before.keeps(name), after.keeps(name), t.keeps(name)
+			if own == was || KeepsMore(name, own, was) && KeepsMore(name, now, own) {
+				changed.Config[name] = now
+			}
+		}
+		if !maps.Equal(changed.Config, t.Config) {
+			records = append(records, &TopicConfigured{ID: t.ID, Config: changed.Config})
+			records = append(records, im.standbysKeepingUp(t, &changed)...)
+		}
+	}
+	return records
 }
 
 // apart leaves nodes for the copies of a standby that are lost with no copy of its source: those in other racks, or else other nodes. Where

@@ -156,3 +156,41 @@ func TestStandbyKeepsTheFirstIDOfItsSource(t *testing.T) {
 		}
 	}
 }
+
+// The rule: a standby that kept all that its source kept does so after any change of the source, and never keeps less.
+func TestAStandbyKeepsUpWithItsSource(t *testing.T) {
+	values := []string{"1000", "604800000", "2592000000", "-1"} // Each keeps more than the one before.
+	for _, key := range []string{KeyRetentionMs, KeyRetentionBytes} {
+		for trial := range len(values) * len(values) * len(values) {
+			was, own, now := trial%4, trial/4%4, trial/16
+			im := formed(t, Level3, NewNode{ID: 1, Levels: Supported})
+			im.Nodes[1].Fenced = false
+			uuids := byte(0)
+			env := Env{Now: time.Unix(1e9, 0), NewUUID: func() [16]byte { uuids++; return [16]byte{uuids} }}
+			name := func(s string) model.TopicName { return model.TopicName{Namespace: "default", Topic: s} }
+			config := func(i int) map[string]string { return map[string]string{key: values[i]} }
+			for _, c := range []Command{
+				&CreateTopic{Name: name("orders"), Partitions: 1, Config: config(was)},
+				&CreateTopic{Name: name("copy"), Follows: &Source{Topic: "orders"}, Config: config(own)},
+				&CreateTopic{Name: name("second"), Follows: &Source{Topic: "copy"}},
+				&AlterTopic{Name: name("orders"), Set: config(now)},
+			} {
+				d, err := Decide(im, c, env)
+				if err != nil {
+					t.Fatal(err)
+				}
+				im, _ = im.Apply(Batch{Base: im.Revision, Records: d.Records})
+			}
+			want := own
+			if own >= was {
+				want = max(own, now)
+			}
+			for _, standby := range []string{"copy", "second"} {
+				if got := im.Topic(name(standby)).Config[key]; got != values[want] {
+					t.Errorf("%s of the source goes from %s to %s, and of %s from %s to %s",
+						key, values[was], values[now], standby, values[own], got)
+				}
+			}
+		}
+	}
+}

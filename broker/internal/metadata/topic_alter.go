@@ -76,6 +76,7 @@ func (c *AlterTopic) decide(im *Image, _ Env) (Decision, error) {
 		return d, nil
 	}
 	d.Records = append(d.Records, &TopicConfigured{ID: t.ID, Config: changed.Config})
+	d.Records = append(d.Records, im.standbysKeepingUp(t, &changed)...)
 	if changed.MinISR() != t.MinISR() {
 		d.Records = append(d.Records, im.underMinISR(&changed)...)
 	}

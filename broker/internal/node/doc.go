@@ -46,5 +46,6 @@
 //	verify.go          comparing replicas, by asking every node
 //	verify_store.go    reading the records in the remote store for that
 //	store_check.go     whether the remote store has what a node gives up, and its state for the admin API
+//	store_restore.go   schema ids in a restore from the remote store
 //	delete_records.go  deleting records, by asking the leaders
 package node

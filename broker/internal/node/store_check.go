@@ -225,7 +225,7 @@ func (b *backend) VisitStore(ctx context.Context, location string) (adminapi.Sto
 	if err != nil {
 		return nil, err
 	}
-	return visit, nil
+	return storeVisit{visit, b.n}, nil
 }
 
 var _ adminapi.RemoteStore = (*backend)(nil)

@@ -27,6 +27,7 @@
 //	delete.go    soft and permanent deletion
 //	settings.go  compatibility levels and modes
 //	import.go    export and import
-//	loss.go      ids after an accepted loss of records
+//	loss.go      ids after an accepted loss of records, or a restore from the remote store
+//	foreign.go   records that were written with the ids of another registry
 //	validate.go  which records a topic takes
 package registry

@@ -1,6 +1,8 @@
 package registry
 
 import (
+	"hash/crc32"
+
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/record"
 )
@@ -23,4 +25,15 @@ func (s *State) SkipLostIDs(lossEpoch model.LeaderEpoch) []record.Rec {
 		return nil
 	}
 	return []record.Rec{newRecord(keyNextID, first)}
+}
+
+// firstIDAfterRestore begins the ranges for clusters that have restored records without their registry. They end where
+// those of losses begin.
+const firstIDAfterRestore = 100_000_000
+
+// FirstIDAfterRestore is where a cluster goes on whose records name the ids of a registry that is not known. That
+// registry may be of a restored cluster too, so the range depends on the cluster.
+func FirstIDAfterRestore(cluster model.ClusterID) int32 {
+	const ranges = (firstIDAfterLoss - firstIDAfterRestore) / idsPerLoss
+	return firstIDAfterRestore + int32(crc32.ChecksumIEEE([]byte(cluster))%ranges)*idsPerLoss
 }

@@ -149,7 +149,11 @@ func (c *copying) round(ctx context.Context, asked []*part) {
 			c.fail(ctx, err, p)
 		}
 		if ends[i] = came.next; err == nil && len(came.batches) > 0 {
-			if c.prepareSchemas(ctx, came.batches) != nil {
+			if err := c.prepareSchemas(ctx, came.batches); err != nil {
+				c.fail(ctx, err, p)
+				continue
+			}
+			if _, err := c.topic(); err != nil { // It was promoted while another partition waited for the registry.
 				break
 			}
 			appended[i] = c.append(p, came.batches, done)

@@ -11,7 +11,7 @@
 //   - A standby that has what its source lacks stops: nothing of it is given up, and nothing appended behind it.
 //   - A later topic with the name of the source is another topic: neither its records nor its positions arrive.
 //   - A delay counts from the append at the source or later, whatever the timestamps say.
-//   - A schema id in a record that has arrived is not given to another schema afterwards.
+//   - A schema id in a record that has arrived stands for no other schema here, then or afterwards.
 //   - What a standby lacks is told only from a high watermark that the source gave during the same call.
 //
 // Files:
@@ -25,6 +25,7 @@
 //	ages.go     how old the records of the source are, for retention
 //	delay.go    which records have waited for long enough
 //	schemas.go  what the schema ids in the records mean here
+//	clash.go    records that wait, since their ids mean other schemas here
 //	subjects.go subjects here that have the name of one at the source
 //	source_registry.go  the schema registry of another cluster
 //	source.go   source, and the one in this cluster

@@ -72,7 +72,7 @@ func (s *Standbys) newFollower(t *metadata.Topic, mine []led) *follower {
 			}
 			f.schemaIDs = cmp.Or(f.schemaIDs, one.schemaIDs, &schemaIDs{})
 			if one.schemaIDs = f.schemaIDs; len(f.parts) > 1 {
-				one.SchemasProblem = ""
+				one.SchemasProblem, one.HasSchemaClash = "", false
 			}
 			one.IsUnchecked, one.IsStopped = true, false
 			f.sourceID = cmp.Or(f.sourceID, one.SourceID)
@@ -176,10 +176,10 @@ func (f *follower) topic() (*metadata.Topic, error) {
 	return t, nil
 }
 
-func (f *follower) propose(ctx context.Context, c metadata.Command) (any, error) {
+func (s *Standbys) propose(ctx context.Context, c metadata.Command) (any, error) {
 	ctx, cancel := context.WithTimeout(ctx, proposeTimeout)
 	defer cancel()
-	return f.cfg.Control.Propose(ctx, c)
+	return s.cfg.Control.Propose(ctx, c)
 }
 
 // identify does what is due at the first contact with the source, before a record arrives. The id is written last, so
@@ -195,7 +195,7 @@ func (f *follower) identify(ctx context.Context, id model.TopicID) error {
 			return own.err
 		}
 		if own.end == 0 {
-			if err := f.takeSettings(ctx, f.from, t); err != nil {
+			if err := f.takeSettings(ctx, f.from, t, true); err != nil {
 				return err
 			}
 		}
@@ -240,7 +240,7 @@ func (f *follower) grow(ctx context.Context, partitions int) error {
 }
 
 // startWorkers starts one copier for each leader at the source. The leader of the first partition also takes over how
-// far groups have read.
+// far groups have read, and the source's settings.
 func (f *follower) startWorkers(ctx context.Context, found layout) {
 	f.layout, f.workers = found, &workers{}
 	ctx, f.workers.cancel = context.WithCancel(ctx)
@@ -262,6 +262,7 @@ func (f *follower) startWorkers(ctx context.Context, found layout) {
 	}
 	if first, from := f.parts[0].id, f.from; first.Index == 0 {
 		f.workers.ended.Go(func() { f.followGroups(ctx, from, first) })
+		f.workers.ended.Go(func() { f.followSettings(ctx, from) })
 	}
 }
 

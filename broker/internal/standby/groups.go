@@ -32,6 +32,8 @@ type carrier struct {
 	// isFinal marks the copy before a promotion. The records of a transaction can be committed before its offsets are,
 	// and a group that kept the older offsets would process its input twice.
 	isFinal bool
+	// known are the groups that have offsets in the standby, which the final copy asks for by name.
+	known []group.TopicOffsets
 	// sent is what each group's coordinator has confirmed. A group whose last request failed is not in it.
 	sent map[group.ID]sent
 }
@@ -74,7 +76,16 @@ func (s *Standbys) CarryGroups(ctx context.Context, t *metadata.Topic) error {
 	defer from.close()
 	// Producers may have registered versions that no record has yet. The leaders report on those that records have.
 	_ = s.copySchemas(ctx, t, map[int32]bool{}, time.Now())
-	isWhole, err := (&carrier{Standbys: s, from: from, isFinal: true}).carry(ctx, t)
+	s.keepUpWith(ctx, from, t)
+	final := &carrier{Standbys: s, from: from, isFinal: true}
+	var unlisted error
+	if t.Follows.Cluster != "" {
+		final.known, unlisted = s.cfg.Groups.OffsetsIn(ctx, t.Name.Kafka())
+	}
+	isWhole, err := final.carry(ctx, t)
+	if err == nil && unlisted != nil {
+		err = fmt.Errorf("list the groups of the standby: %w", unlisted)
+	}
 	if err == nil && !isWhole {
 		err = fmt.Errorf("a partition of %s does not tell how far it is", t.Name)
 	}
@@ -83,7 +94,7 @@ func (s *Standbys) CarryGroups(ctx context.Context, t *metadata.Topic) error {
 
 // carry looks at the source once. isWhole is false when a position had to wait for its partition.
 func (c *carrier) carry(ctx context.Context, t *metadata.Topic) (isWhole bool, err error) {
-	found, failed := c.from.groups(ctx, c.isFinal)
+	found, failed := c.from.groups(ctx, c.isFinal, c.known...)
 	if len(found) == 0 {
 		return true, failed
 	}

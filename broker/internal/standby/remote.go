@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net"
 	"reflect"
 	"slices"
@@ -22,6 +23,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/group"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
+	"github.com/ister-mq/ister/internal/leaf/sleep"
 )
 
 const (
@@ -34,6 +36,10 @@ const (
 	// take once one of them has found the topic.
 	askedMax      = 5
 	stragglerWait = 200 * time.Millisecond
+	// relistPause is between the two listings of groups before a promotion.
+	relistPause = 300 * time.Millisecond
+	// anyGroup is a name by which the source is asked whether the login may describe groups at all.
+	anyGroup = "ister-standby"
 )
 
 // remote is a source in another cluster, which may be any that speaks Kafka's protocol. Each topic has a client of its own: a broker answers
@@ -180,7 +186,7 @@ func (r *remote) metadata(ctx context.Context, of kmsg.Requestor) described {
 	if err := kerr.ErrorForCode(t.ErrorCode); err != nil {
 		err = fmt.Errorf("topic %s at the source: %w", r.topic, err)
 		if errors.Is(err, kerr.UnknownTopicOrPartition) {
-			err = lostError{err}
+			err = deleted(err)
 		}
 		return described{isAnswered: true, err: err}
 	}
@@ -332,14 +338,43 @@ func (r *remote) settings(ctx context.Context) (map[string]string, error) {
 	return out, nil
 }
 
-func (r *remote) groups(ctx context.Context, isFinal bool) ([]group.TopicOffsets, error) {
-	listing, cancel := context.WithTimeout(ctx, requestTimeout)
+// listGroups asks each broker for its own groups, so it misses a group whose coordinator moves just then. The final
+// listing is therefore made twice. With an error the result has the groups of the brokers that answered.
+func (r *remote) listGroups(ctx context.Context, isFinal bool) (kadm.ListedGroups, error) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	listed, failed := r.admin.ListGroups(listing) // With an error it has the groups of the brokers that answered.
-	if failed != nil {
-		failed = fmt.Errorf("list the groups of the source: %w", failed)
+	all := kadm.ListedGroups{}
+	listed, err := r.admin.ListGroups(ctx)
+	maps.Copy(all, listed)
+	if err == nil && isFinal {
+		_ = sleep.For(ctx, relistPause) // The request fails if ctx has ended.
+		listed, err = r.admin.ListGroups(ctx)
+		maps.Copy(all, listed)
 	}
-	ctx, cancel = context.WithTimeout(ctx, requestTimeout)
+	if err != nil {
+		return all, fmt.Errorf("list the groups of the source: %w", err)
+	}
+	if isFinal && len(all) == 0 {
+		// A login without rights to groups gets an empty list, too.
+		if errors.Is(r.admin.FindGroupCoordinators(ctx, anyGroup)[anyGroup].Err, kerr.GroupAuthorizationFailed) {
+			return all, errors.New("the source shows the login no group, and may hide some: give it Describe on them")
+		}
+	}
+	return all, nil
+}
+
+func (r *remote) groups(ctx context.Context, isFinal bool, known ...group.TopicOffsets) ([]group.TopicOffsets, error) {
+	listed, failed := r.listGroups(ctx, isFinal)
+	for _, g := range known {
+		one := kadm.ListedGroup{Group: string(g.Group)}
+		if g.IsShare {
+			one.ProtocolType = string(group.Share)
+		}
+		if _, isListed := listed[one.Group]; !isListed {
+			listed[one.Group] = one
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	if isFinal {
 		ctx = kadm.RequireStable(ctx)
@@ -351,7 +386,7 @@ func (r *remote) groups(ctx context.Context, isFinal bool) ([]group.TopicOffsets
 		}
 		delete(listed, g.Group)
 		found, err := r.shareStarts(ctx, g.Group)
-		if failed = cmp.Or(failed, err); len(found.Offsets) > 0 {
+		if failed = cmp.Or(failed, groupError(g.Group, err, isFinal)); len(found.Offsets) > 0 {
 			out = append(out, found)
 		}
 	}
@@ -368,7 +403,7 @@ func (r *remote) groups(ctx context.Context, isFinal bool) ([]group.TopicOffsets
 		if len(found.Offsets) > 0 {
 			out = append(out, found)
 		}
-		failed = cmp.Or(failed, groupError(name, err))
+		failed = cmp.Or(failed, groupError(name, err, isFinal))
 	}
 	return out, failed
 }
@@ -385,12 +420,14 @@ func (r *remote) shareStarts(ctx context.Context, name string) (group.TopicOffse
 			})
 		}
 	}
-	return found, groupError(name, err)
+	return found, err
 }
 
-// groupError is nil for a group that is gone, and for one that the login may not describe and so is not meant to copy.
-func groupError(name string, err error) error {
-	if err == nil || errors.Is(err, kerr.GroupIDNotFound) || errors.Is(err, kerr.GroupAuthorizationFailed) {
+// groupError is nil for a group that is gone. A group that the login may not describe counts only in the final copy,
+// since a promotion would leave its offsets behind.
+func groupError(name string, err error, isFinal bool) error {
+	isDenied := errors.Is(err, kerr.GroupAuthorizationFailed)
+	if err == nil || errors.Is(err, kerr.GroupIDNotFound) || isDenied && !isFinal {
 		return nil
 	}
 	return fmt.Errorf("read the offsets of group %q at the source: %w", name, err)

@@ -11,19 +11,16 @@ import (
 	"time"
 
 	"github.com/ister-mq/ister/broker/internal/metadata"
-	"github.com/ister-mq/ister/broker/internal/record"
 	"github.com/ister-mq/ister/broker/internal/registry"
 	"github.com/ister-mq/ister/internal/feature/schema"
 	"github.com/ister-mq/ister/internal/leaf/sleep"
 )
 
 // A record names its schema by an id from the source's registry. Before the first record with a given id is appended,
-// this cluster's registry reserves the id, and imports the schema if the source's registry can be read. A failing
-// registry does not hold up any record: nobody can register a schema there meanwhile, and both steps are retried.
+// this cluster's registry reserves the id, and imports the schema if the source's registry can be read. The record
+// waits while this cluster's registry fails, and while its id stands for another schema here.
 
 const (
-	// idGap is how many ids above the highest id in a record are reserved for the source, which goes on assigning ids.
-	idGap = 10_000
 	// idsMax bounds the ids that are remembered for one topic. Binary keys can look like any number of ids, so they
 	// may fill only half of it.
 	idsMax = 2048
@@ -55,40 +52,28 @@ type schemaIDs struct {
 	// isValue has an entry for each id. It is false for an id that appeared only in keys, since keys are often binary
 	// numbers.
 	isValue map[int32]bool
+	// highest leaves out unlikely ids, which reserveUnlikely handles.
 	highest int32
 	// reserved is the next id that the registry is known to have reached.
 	reserved int32
 	// version rises with each id that needs new work in the registry. tried is the newest version for which a copier
-	// has brought that work to an end, with or without success.
+	// has done that work.
 	version, tried int
+	// found is from the last successful look at the registries, which knew the ids of foundAt.
+	found   meanings
+	foundAt int
 }
 
-// note records the schema ids in whole batches.
-func (s *schemaIDs) note(batches []byte) {
-	var last [2]int32 // Most records have the ids of the one before.
-	add := func(field []byte, part int) {
-		if id, _, hasID := schema.Split(field); hasID && id != last[part] && schema.IsLikelyID(id) {
-			last[part] = id
-			s.add(id, part == 1)
+// note records the schema ids in whole batches, and returns them.
+func (s *schemaIDs) note(batches []byte) []int32 {
+	isValue := map[int32]bool{}
+	registry.EachMention(batches, func(m schema.Mention) {
+		if wasValue, isSeen := isValue[m.ID]; !isSeen || !wasValue && !m.IsKey {
+			isValue[m.ID] = !m.IsKey
+			s.add(m.ID, !m.IsKey)
 		}
-	}
-	for len(batches) > 0 {
-		batch, rest, _, err := record.Next(batches)
-		if err != nil {
-			break
-		}
-		// The error is ignored, since no consumer finds an id in a batch that cannot be decompressed either.
-		_ = record.EachStored(batch, unpackedMax, func(key, value []byte, headers record.Headers) bool {
-			add(key, 0)
-			add(value, 1)
-			if !headers.IsEmpty() {
-				add(headers.Last("__key_schema_id"), 0)
-				add(headers.Last("__value_schema_id"), 1)
-			}
-			return true
-		})
-		batches = rest
-	}
+	})
+	return slices.Sorted(maps.Keys(isValue))
 }
 
 func (s *schemaIDs) add(id int32, isValue bool) {
@@ -103,7 +88,7 @@ func (s *schemaIDs) add(id int32, isValue bool) {
 	if isKnown || hasRoom {
 		s.isValue[id], isNew = wasValue || isValue, !isKnown
 	}
-	if id > s.highest+idGap/2 || s.highest == 0 {
+	if schema.IsLikelyID(id) && (id > s.highest+schema.IDGap/2 || s.highest == 0) {
 		s.highest, isNew = id, true
 	}
 	if isNew {
@@ -123,6 +108,21 @@ func (s *schemaIDs) markTried(version int) {
 	s.tried = max(s.tried, version)
 }
 
+// remember keeps the result of a look, unless a look that knew more ids has overtaken it.
+func (s *schemaIDs) remember(found meanings, version int) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if version >= s.foundAt {
+		s.found, s.foundAt = found, version
+	}
+}
+
+func (s *schemaIDs) meanings() meanings {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.found
+}
+
 func (s *schemaIDs) all() map[int32]bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -134,14 +134,15 @@ func (s *schemaIDs) all() map[int32]bool {
 // reserve makes the registry skip the ids that were seen, and the ids that the source will assign next.
 func (s *schemaIDs) reserve(ctx context.Context, own Registry) error {
 	s.mu.Lock()
-	next, isDone := s.highest+idGap, s.highest == 0 || s.reserved >= s.highest+idGap
+	next := schema.NextIDAfter(s.highest)
+	isDone := s.highest == 0 || s.reserved >= next
 	s.mu.Unlock()
 	if isDone {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, schemasTimeout)
 	defer cancel()
-	_, err := own.Change(ctx, registry.Command{Import: &registry.Import{Export: registry.Export{NextID: next}}})
+	_, err := own.Change(ctx, registry.Reserve(next))
 	if err == nil {
 		s.mu.Lock()
 		defer s.mu.Unlock()
@@ -150,24 +151,48 @@ func (s *schemaIDs) reserve(ctx context.Context, own Registry) error {
 	return err
 }
 
+// reserveUnlikely is reserve for the high ids that a registry gives after a loss or a restore. It returns the state
+// afterwards. Most such ids are binary data, so they count only where this registry could get to them.
+func reserveUnlikely(ctx context.Context, own Registry, ids map[int32]bool) (*registry.State, error) {
+	here, err := own.State(ctx)
+	if err != nil {
+		return nil, err
+	}
+	highest := int32(0)
+	for id := range ids {
+		if !schema.IsLikelyID(id) && schema.IsWithinReach(id, here.MaxID()) {
+			highest = max(highest, id)
+		}
+	}
+	if highest == 0 || schema.NextIDAfter(highest)-1 <= here.MaxID() {
+		return here, nil
+	}
+	if _, err := own.Change(ctx, registry.Reserve(schema.NextIDAfter(highest))); err != nil {
+		return nil, err
+	}
+	return own.State(ctx)
+}
+
 // prepareSchemas does the registry's work for batches. After an error they must not be appended.
 func (f *follower) prepareSchemas(ctx context.Context, batches []byte) error {
 	if f.follows.Cluster == "" {
 		return nil
 	}
-	f.schemaIDs.note(batches)
-	// An id may be known, and its work not be done: the copier that saw it first is still at it, or was stopped.
-	version, tried := f.schemaIDs.versions()
-	if version == tried || f.ownRegistry() == nil {
+	ids := f.schemaIDs.note(batches)
+	if len(ids) == 0 || f.ownRegistry() == nil {
 		return nil
 	}
-	f.secureSchemas(ctx, time.Now())
-	if err := ctx.Err(); err != nil {
-		return err
+	// An id may be known, and its work not be done: the copier that saw it first is still at it, or was stopped.
+	if version, tried := f.schemaIDs.versions(); version != tried {
+		if err := f.secureSchemas(ctx, time.Now()); err != nil {
+			return err
+		}
+		f.schemaIDs.markTried(version)
+		if _, err := f.topic(); err != nil { // It may have been promoted meanwhile.
+			return err
+		}
 	}
-	f.schemaIDs.markTried(version)
-	_, err := f.topic() // It may have been promoted meanwhile.
-	return err
+	return f.schemaIDs.meanings().admit(batches, ids)
 }
 
 // followSchemas repeats secureSchemas until ctx ends. It goes on while the source is lost.
@@ -178,7 +203,7 @@ func (f *follower) followSchemas(ctx context.Context) {
 		unread = slices.DeleteFunc(unread, func(p *part) bool {
 			return f.follows.Cluster == "" || f.noteLastIDs(ctx, p.led) == nil
 		})
-		f.secureSchemas(ctx, time.Now().Add(-lookInterval))
+		_ = f.secureSchemas(ctx, time.Now().Add(-lookInterval)) // It has recorded what failed.
 	}
 }
 
@@ -193,30 +218,36 @@ func (f *follower) noteLastIDs(ctx context.Context, l led) error {
 }
 
 // secureSchemas makes the ids that were seen mean the same schemas here as they did at the source at the time asOf. If
-// it cannot, it records why.
-func (f *follower) secureSchemas(ctx context.Context, asOf time.Time) {
+// it cannot, it records why. After an error, the ids may be neither reserved nor compared.
+func (f *follower) secureSchemas(ctx context.Context, asOf time.Time) error {
 	version, _ := f.schemaIDs.versions() // before the ids, which are then at least as new
 	own, ids := f.ownRegistry(), f.schemaIDs.all()
 	t, err := f.topic()
 	if own == nil || err != nil || len(ids) == 0 && len(validatedParts(t)) == 0 {
-		return
+		return err
 	}
 	if !f.isFound.Load() {
 		asOf = time.Time{} // What was read before is all there is.
 	}
 	err = f.schemaIDs.reserve(ctx, own)
-	problem := f.copySchemas(ctx, t, ids, asOf)
+	found := f.copySchemas(ctx, t, ids, asOf)
 	if err != nil {
-		problem = fmt.Sprintf("the registry may give the ids in the records to other schemas: %v", err)
+		found.failed = fmt.Errorf("the registry may give the ids in the records to other schemas: %w", err)
 	}
-	if ctx.Err() != nil {
-		return
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	if found.failed == nil {
+		f.schemaIDs.remember(found, version)
+	} else {
+		found.problem, found.hasClash = found.failed.Error(), f.schemaIDs.meanings().hasClash
 	}
 	f.states.note(f.parts[0].id, func(one *state) {
 		if version >= f.judgedIDs { // Otherwise a call that knew more ids has overtaken this one.
-			f.judgedIDs, one.SchemasProblem = version, problem
+			f.judgedIDs, one.SchemasProblem, one.HasSchemaClash = version, found.problem, found.hasClash
 		}
 	})
+	return found.failed
 }
 
 // validatedParts lists which of "key" and "value" a topic validates against schemas.
@@ -228,11 +259,11 @@ func validatedParts(t *metadata.Topic) []string {
 }
 
 // copySchemas imports the source topic's subjects under the standby's name, and any other version whose id is in ids.
-// It may add to ids. It returns a description of what is still wrong afterwards.
-func (s *Standbys) copySchemas(ctx context.Context, t *metadata.Topic, ids map[int32]bool, asOf time.Time) string {
+// It may add to ids. It returns what the ids mean afterwards.
+func (s *Standbys) copySchemas(ctx context.Context, t *metadata.Topic, ids map[int32]bool, asOf time.Time) meanings {
 	own := s.ownRegistry()
 	if own == nil || t.Follows.Cluster == "" && len(validatedParts(t)) == 0 {
-		return ""
+		return meanings{}
 	}
 	var theirs *registry.State
 	var unread error
@@ -240,7 +271,7 @@ func (s *Standbys) copySchemas(ctx context.Context, t *metadata.Topic, ids map[i
 	if t.Follows.Cluster != "" {
 		theirs, unread = s.registries.of(t.Follows.Cluster).read(ctx, s, asOf)
 		if parts = []string{"key", "value"}; theirs == nil && len(ids) == 0 {
-			return ""
+			return meanings{}
 		}
 	}
 	ctx, cancel := context.WithTimeout(ctx, schemasTimeout)
@@ -252,21 +283,29 @@ func (s *Standbys) copySchemas(ctx context.Context, t *metadata.Topic, ids map[i
 	var kept []clash
 	if err == nil && theirs != nil {
 		versions := versionsFor(t, parts, ids, theirs)
-		if kept, err = importVersions(ctx, own, t, here, theirs, versions); err == nil {
-			here, err = own.State(ctx)
-		}
+		kept, err = importVersions(ctx, own, t, here, theirs, versions)
 		for _, v := range versions { // A new leader has not seen the ids of earlier records.
 			ids[v.ID] = true
 		}
 	}
+	if err == nil {
+		here, err = reserveUnlikely(ctx, own, ids)
+	}
 	if err != nil {
-		return fmt.Sprintf("the schemas of the records have not all arrived: %v", err)
+		return meanings{failed: fmt.Errorf("the schemas of the records have not all arrived: %w", err)}
+	}
+	found := meanings{here: here, from: originOf(t, theirs), unread: unread}
+	if theirs != nil {
+		found.hasClash = slices.ContainsFunc(versionsFor(t, parts, nil, theirs), func(v registry.Registered) bool {
+			return here.Clashes(v.ID, found.from)
+		})
 	}
 	problems := judgeClashes(t, kept, ids, here)
-	if problem := judgeIDs(t.Name.Kafka(), ids, here, theirs, unread); problem != "" {
+	if problem := judgeIDs(ids, found); problem != "" {
 		problems = append(problems, problem)
 	}
-	return strings.Join(problems, ". ")
+	found.problem = strings.Join(problems, ". ")
+	return found
 }
 
 // versionsFor lists the versions of the source that a standby needs, under the subjects that they get.
@@ -331,47 +370,30 @@ func withReferences(
 	})
 }
 
-// judgeIDs describes the ids that do not mean the same schema here as at the source. theirs is nil if the source's
-// registry is not known. unread is then the reason, or nil if the source has no registry.
-func judgeIDs(topic string, ids map[int32]bool, here, theirs *registry.State, unread error) string {
+// judgeIDs describes the ids that do not mean the same schema here as at the source.
+func judgeIDs(ids map[int32]bool, m meanings) string {
 	var taken, doubtful, lacking []int32
-	var subject string // has the first id that is taken
-	isOfOtherTopic := func(v registry.Registered) bool {
-		name, isKey := strings.CutSuffix(v.Subject, "-key")
-		name, isValue := strings.CutSuffix(name, "-value")
-		return (isKey || isValue) && name != topic
-	}
 	for _, id := range slices.Sorted(maps.Keys(ids)) {
-		mine := here.Users(id)
-		var their []registry.Registered
-		if theirs != nil {
-			their = theirs.Users(id)
-		}
+		isTheirs := len(m.from.Users(id)) > 0
 		switch {
-		case len(their) == 0 && !ids[id]:
-		case len(mine) == 0:
+		case !isTheirs && !ids[id]:
+		case len(m.here.Users(id)) == 0:
 			lacking = append(lacking, id)
-		case len(their) == 0:
-			if !slices.ContainsFunc(mine, func(v registry.Registered) bool { return !isOfOtherTopic(v) }) {
-				doubtful = append(doubtful, id)
-			}
-		case mine[0].Fingerprint != their[0].Fingerprint:
-			if taken = append(taken, id); subject == "" {
-				subject = mine[0].Subject
-			}
+		case !m.here.Clashes(id, m.from):
+		case isTheirs:
+			taken = append(taken, id)
+		default:
+			doubtful = append(doubtful, id)
 		}
 	}
 	var out []string
 	if len(taken) > 0 {
-		out = append(out, fmt.Sprintf("the records name the schema ids %s, which stand for other schemas here, so they "+
-			"are decoded wrongly. Let their consumers use the source's registry. Or, if no record here needs the "+
-			"subject %s, run ister admin schemas delete %[2]s and repeat that with --permanent: until the "+
-			"promotion, the source's schemas then take its ids", someIDs(taken), subject))
+		out = append(out, fmt.Sprintf("the source uses the schema ids %s, which stand for other schemas here, so "+
+			"records that name them are not copied. %s", someIDs(taken), takenAdvice(m.here.Users(taken[0])[0].Subject)))
 	}
 	if len(doubtful) > 0 {
 		out = append(out, fmt.Sprintf("the records seem to name the schema ids %s, which only subjects of other topics "+
-			"have here; if those are other schemas than the source's, the records are decoded wrongly",
-			someIDs(doubtful)))
+			"have here", someIDs(doubtful)))
 	}
 	if len(lacking) > 0 {
 		out = append(out, fmt.Sprintf("the records seem to name the schema ids %s, which this cluster's registry lacks "+
@@ -380,8 +402,8 @@ func judgeIDs(topic string, ids map[int32]bool, here, theirs *registry.State, un
 	if len(doubtful)+len(lacking) > 0 {
 		out = append(out, "If they have schemas, run ister admin schemas import --from URL, with the URL of their "+
 			"registry; that of an Ister is http://HOST:ADMIN-PORT/schema-registry")
-		if unread != nil {
-			out = append(out, fmt.Sprintf("The source's own registry could not be read: %v", unread))
+		if m.unread != nil {
+			out = append(out, fmt.Sprintf("The source's own registry could not be read: %v", m.unread))
 		}
 	}
 	return strings.Join(out, ". ")

@@ -15,6 +15,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/registry"
 	"github.com/ister-mq/ister/broker/internal/statemachine"
 	"github.com/ister-mq/ister/broker/internal/trie"
+	"github.com/ister-mq/ister/internal/feature/schema"
 )
 
 // fakeCluster has a standby topic and a registry, and counts what is appended.
@@ -91,7 +92,7 @@ func TestSubjectWithOtherVersionsHereIsLeftAlone(t *testing.T) {
 		"the topic's differs": {version("copy-value", 1, 50), 5, 50},
 	} {
 		own := newFakeCluster(t, c.here)
-		problem := own.following(theirs).copySchemas(t.Context(), &own.topic, map[int32]bool{c.id: true}, time.Time{})
+		problem := own.following(theirs).copySchemas(t.Context(), &own.topic, map[int32]bool{c.id: true}, time.Time{}).problem
 		latest, err := own.state.Get(c.here.Subject, registry.Latest, false)
 		isReported := strings.Contains(problem, "schemas delete "+c.here.Subject)
 		if err != nil || latest.ID != c.latest || isReported != (c.latest == c.here.ID) {
@@ -107,7 +108,7 @@ func TestSubjectWithOtherVersionsHereIsLeftAlone(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		problem = own.following(theirs).copySchemas(t.Context(), &own.topic, map[int32]bool{c.id: true}, time.Time{})
+		problem = own.following(theirs).copySchemas(t.Context(), &own.topic, map[int32]bool{c.id: true}, time.Time{}).problem
 		if problem != "" || len(own.state.Users(c.id)) == 0 {
 			t.Errorf("%s: without the subject, the problem is %q", name, problem)
 		}
@@ -149,7 +150,7 @@ func TestNoRecordOvertakesItsSchema(t *testing.T) {
 				copyRecord := func(ctx context.Context) {
 					f := s.newFollower(&own.topic, []led{{}})
 					(&copying{follower: f, from: oneRecord{}}).round(ctx, f.parts)
-					if own.appends > 0 && (len(own.state.Users(1)) == 0 || own.state.MaxID() < idGap) {
+					if own.appends > 0 && (len(own.state.Users(1)) == 0 || own.state.MaxID() < schema.IDGap) {
 						t.Errorf("%s during change %d: the record came before its schema", event, during)
 					}
 				}
@@ -185,7 +186,9 @@ func TestALateLookAtFewerIDsLeavesTheProblemAsItIs(t *testing.T) {
 			own.onChange = func() {}
 			(&copying{follower: f, from: oneRecord{}}).round(t.Context(), f.parts)
 		}
-		f.secureSchemas(t.Context(), time.Time{})
+		if err := f.secureSchemas(t.Context(), time.Time{}); err != nil {
+			t.Fatal(err)
+		}
 		if told := f.states.of(model.TopicID{}, time.Now())[0].SchemasProblem; !strings.Contains(told, "ids 1,") {
 			t.Errorf("got %q, expected id 1 to be named", told)
 		}

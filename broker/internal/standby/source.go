@@ -34,9 +34,10 @@ type source interface {
 	ages(ctx context.Context, id model.TopicID, leader model.NodeID, partitions []int32) partitionAges
 	// settings gives the values that are in force for carriedSettings.
 	settings(ctx context.Context) (map[string]string, error)
-	// groups tells how far consumer groups have read the topic. With an error it lacks some. With isFinal, an offset
-	// that a transaction has yet to commit or abort is an error.
-	groups(ctx context.Context, isFinal bool) ([]group.TopicOffsets, error)
+	// groups tells how far consumer groups have read the topic. With an error it lacks some. With isFinal, it is an
+	// error that a transaction has yet to commit or abort an offset, or that a group may not be read. The known groups
+	// are asked for even if the source does not list them.
+	groups(ctx context.Context, isFinal bool, known ...group.TopicOffsets) ([]group.TopicOffsets, error)
 	// isCurrent reports that connecting anew would change nothing.
 	isCurrent() bool
 	close()
@@ -80,10 +81,19 @@ func (e lostError) Unwrap() error { return e.error }
 
 func isLost(err error) bool { return errors.As(err, new(lostError)) }
 
+// deletedError narrows a lostError: the source's cluster answers, and does not have the topic.
+type deletedError struct{ error }
+
+func (e deletedError) Unwrap() error { return e.error }
+
+func deleted(err error) lostError { return lostError{deletedError{err}} }
+
+func isDeleted(err error) bool { return errors.As(err, new(deletedError)) }
+
 var (
 	errNoLeader = lostError{errors.New("the partition has no leader at the source")}
-	errReplaced = lostError{errors.New("the source was deleted, and its name belongs to a topic with other records; " +
-		"promote the standby to keep the old topic, or delete it with all its records and follow anew")}
+	errReplaced = deleted(errors.New("the source was deleted, and its name belongs to a topic with other records; " +
+		"promote the standby to keep the old topic, or delete it with all its records and follow anew"))
 )
 
 // lookUp describes the source, provided that it is still the topic with this id. A zero id fits any.
@@ -150,7 +160,7 @@ func (n near) isCurrent() bool { return true }
 func (n near) find() (*metadata.Topic, error) {
 	t := n.cfg.Control.Image().TopicByKafkaName(n.topic)
 	if t == nil {
-		return nil, lostError{fmt.Errorf("there is no topic %s", n.topic)}
+		return nil, deleted(fmt.Errorf("there is no topic %s", n.topic))
 	}
 	return t, nil
 }
@@ -281,7 +291,7 @@ func (s *Standbys) read(ctx context.Context, r readRequest) ([]readAnswer, error
 	return out, nil
 }
 
-func (n near) groups(ctx context.Context, isFinal bool) ([]group.TopicOffsets, error) {
+func (n near) groups(ctx context.Context, isFinal bool, _ ...group.TopicOffsets) ([]group.TopicOffsets, error) {
 	found, err := n.cfg.Groups.OffsetsIn(ctx, n.topic)
 	for _, g := range found {
 		if err == nil && isFinal && g.HasPending {

@@ -37,8 +37,9 @@ type report struct {
 	GroupsProblem string `json:"groups_problem,omitempty"`
 	// SourceStart is the log start offset of the source at Seen.
 	SourceStart model.Offset `json:"source_start,omitempty"`
-	// SchemasProblem is set at the first partition of each leader.
+	// SchemasProblem and HasSchemaClash are set at the first partition of each leader.
 	SchemasProblem string `json:"schemas_problem,omitempty"`
+	HasSchemaClash bool   `json:"has_schema_clash,omitempty"`
 }
 
 // states has how far the partitions led here are.

@@ -140,14 +140,17 @@ func (p prober) run(ctx context.Context, t *metadata.Topic, partitions []int32) 
 
 // statusOf puts together what the standby and the source have said of each partition.
 func statusOf(reports []report, probes []probe) adminapi.StandbyStatus {
-	out := adminapi.StandbyStatus{IsSourceLost: true, GroupsProblem: reports[0].GroupsProblem}
+	out := adminapi.StandbyStatus{IsSourceLost: true, IsSourceDeleted: true, GroupsProblem: reports[0].GroupsProblem}
 	for i, r := range reports {
 		p := probes[i]
 		one := adminapi.StandbyPartition{
 			Partition: r.Partition, Start: r.Start, End: r.End, LastSourceEnd: r.Known, Seen: r.Seen, Behind: r.Behind,
 			Missed: r.Missed, Problem: r.Problem, IsStopped: r.IsStopped, SourceStart: r.SourceStart,
 		}
-		out.SchemasProblem = cmp.Or(out.SchemasProblem, r.SchemasProblem)
+		if out.SchemasProblem == "" || r.HasSchemaClash {
+			out.SchemasProblem, out.HasSchemaClash = r.SchemasProblem, r.HasSchemaClash
+		}
+		out.IsSourceDeleted = out.IsSourceDeleted && isDeleted(p.err)
 		out.IsSourceLost = out.IsSourceLost && isLost(p.err)
 		switch {
 		case p.err == errReplaced:

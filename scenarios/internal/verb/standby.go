@@ -62,6 +62,8 @@ type promoteInputs struct {
 	Load  string `json:"load" doc:"load that wrote to the source, which is lost: it is ended"`
 	Once  bool   `json:"once" doc:"try only once; default: retry until it is promoted"`
 	Force bool   `json:"force" doc:"promote even if the source is alive, once the standby has caught up"`
+
+	AcceptDataLoss bool `json:"accept_data_loss" doc:"give up what has not arrived; a source that is silent needs it"`
 }
 
 type promoteOutputs struct {
@@ -107,7 +109,8 @@ func init() {
 	}, withAdmin(standbyStatus), nil)
 	define(meta{
 		name: "standby.promote", needs: needs, risk: spec.Disruptive, doc: "Let clients write to a standby. That is refused while its source answers.",
-		command: "ister admin topics promote {name}[ --force?force]", note: "promoted {promoted}, refused {refusals} times",
+		command: "ister admin topics promote {name}[ --force?force][ --accept-data-loss?accept_data_loss]",
+		note:    "promoted {promoted}, refused {refusals} times",
 		done: outcomes{{
 			Output: "promoted", Yes: []any{true}, Why: "reason", Reason: "reason", Also: []string{"refusals", "reason"},
 		}},
@@ -228,9 +231,10 @@ func standbyPromote(ctx context.Context, env *Env, admin *client.Client, in prom
 		}
 		l.Close() // nobody will answer what is under way
 	}
+	request := &adminv1.PromoteTopicRequest{Name: in.Name, Force: in.Force, AcceptDataLoss: in.AcceptDataLoss}
 	start := time.Now()
 	for {
-		r, err := admin.Topics.PromoteTopic(ctx, &adminv1.PromoteTopicRequest{Name: in.Name, Force: in.Force})
+		r, err := admin.Topics.PromoteTopic(ctx, request)
 		out.TookMS = since(start)
 		if err == nil {
 			out.Promoted = true

@@ -145,6 +145,10 @@ func (h *history) takeAdvice(s *site, f health.Finding) bool {
 		h.failf(s, "advice-works", "the advice for %s names what loses data first: %s", f.Code, steps)
 	}
 	if t := s.topicNamed(f.Object); f.Code == "STANDBY_BEHIND" && t != nil && t.follows != nil && !t.follows.isDetached {
+		if h.isHeldForSchemas(s, t) {
+			h.may(s, "topics", "promote", t.name.String(), "--accept-data-loss")
+			return true
+		}
 		// Giving it up would hide why it is behind.
 		steps = xslices.Filter(steps, func(step advice.Step) bool { return !step.LosesData })
 	}

@@ -82,7 +82,7 @@ func (h *history) waitForStandby(s *site, t *topic) {
 		return
 	}
 	h.copyFromSource(t)
-	h.requireSource(t)
+	isHeld := false
 	for _, original := range t.follows.site.partitions() {
 		if original.topic != source {
 			continue
@@ -100,9 +100,20 @@ func (h *history) waitForStandby(s *site, t *topic) {
 			}
 			return ""
 		}); lacks != "" {
+			if isHeld = h.isHeldForSchemas(s, t); isHeld {
+				break
+			}
 			h.failf(s, "health-true", "the cluster is healthy, but after %v the standby %v %s", readBound, p, lacks)
 		}
 	}
+	if !isHeld {
+		h.requireSource(t)
+	}
+}
+
+// isHeldForSchemas reports that a standby copies no further, since a schema id of its source means another schema here.
+func (h *history) isHeldForSchemas(s *site, t *topic) bool {
+	return strings.Contains(h.admin(s, "topics", "standby", t.name.String()).stdout, "the next records are not copied")
 }
 
 func (h *history) checkPartition(p partition) {

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/broker/internal/model"
@@ -162,7 +161,6 @@ func promotes(h *history, s *site, i invocation, run func(...string) outcome) (o
 	}
 	h.hushed(func() {
 		o = run(i.words...)
-		ended := time.Now()
 		if t.follows == nil {
 			return // An earlier promotion has taken effect meanwhile.
 		}
@@ -174,12 +172,8 @@ func promotes(h *history, s *site, i invocation, run func(...string) outcome) (o
 		h.within(readyBound, func() string { return lacking(!s.mayCopyTo(t)) })
 		h.copyFromSource(t)
 		if i.isSet("force") && !i.isSet("accept-data-loss") && o.isDone() {
-			// A source of which no partition answers is lost, and --force then promotes what there is.
-			answers := func(p partition) bool { return t.countsAsAlive(p, ended) }
 			h.reconcile(t.follows.site)
-			if slices.ContainsFunc(t.follows.site.partitions(), answers) {
-				h.requireSource(t)
-			}
+			h.requireSource(t)
 		}
 		t.follows = nil
 		t.isWarned = t.isWarned || strings.Contains(o.stdout+o.stderr, "schema")
@@ -196,23 +190,6 @@ func (s *site) mayCopyTo(t *topic) bool {
 		}
 		return false
 	})
-}
-
-const (
-	// lostAfter is how long a source must be silent to count as lost, as the manual says.
-	lostAfter = 5 * time.Second
-	// heardWithin is how long before its port is blocked a source has last answered a standby.
-	heardWithin = time.Second
-)
-
-// countsAsAlive reports that a partition is of a standby's source, which must not be taken for lost at a time.
-func (t *topic) countsAsAlive(p partition, at time.Time) bool {
-	leader := p.leader()
-	if p.topic != t.source() || leader == nil {
-		return false
-	}
-	isCutOff := t.follows.seeds != nil && leader.isBlocked
-	return !isCutOff || at.Sub(t.follows.since) < lostAfter || at.Sub(leader.blockedAt) < lostAfter-heardWithin
 }
 
 func movesGroup(h *history, s *site, i invocation, run func(...string) outcome) (o outcome) {

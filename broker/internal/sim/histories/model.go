@@ -180,8 +180,6 @@ type following struct {
 	// isDetached says that the source is lost, has lost records, or has none of those addresses any more, so that
 	// nothing more has to arrive.
 	isDetached bool
-	// since is when the operator asked for the standby.
-	since time.Time
 	// mayBePromoted says that the answer to a promotion was lost, which may still take effect.
 	mayBePromoted bool
 }

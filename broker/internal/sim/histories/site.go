@@ -67,7 +67,6 @@ type machine struct {
 
 	// isFull and isBlocked say that its disk is full, and its Kafka port blocked, until the site's outages end.
 	isFull, isBlocked bool
-	blockedAt         time.Time
 }
 
 // newSite starts a cluster.

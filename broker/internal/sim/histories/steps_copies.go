@@ -59,7 +59,6 @@ func follow(h *history, s *site) bool {
 		words = append(words, h.orNot(h.tieringFlags()...)...)
 	}
 	name := h.topicName(at)
-	link.since = time.Now()
 	t, o := h.create(at, name, func() *topic {
 		t := newTopic()
 		t.follows, t.touched = &link, maps.Clone(source.touched)

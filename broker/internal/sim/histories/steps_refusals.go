@@ -1,8 +1,6 @@
 package histories
 
 import (
-	"time"
-
 	"github.com/ister-mq/ister/broker/internal/sim/realnode"
 	"github.com/ister-mq/ister/internal/leaf/xslices"
 )
@@ -53,7 +51,7 @@ func blockPort(h *history, s *site) bool {
 	}
 	s.touch(firewalls)
 	h.stage.Sayf("operator: the Kafka port of %v is blocked", m)
-	m.isBlocked, m.blockedAt = true, time.Now()
+	m.isBlocked = true
 	s.outages = append(s.outages, m.BlockKafkaPort(), func() { m.isBlocked = false })
 	return true
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -344,7 +345,11 @@ func (s *standby) end() bool {
 		}
 	}
 	return s.to.operator.do("promote "+standbyTopic, func(ctx context.Context, url string) error {
-		return s.promote(ctx, url, request)
+		err := s.promote(ctx, url, request)
+		if !request.GetForce() && err != nil && strings.Contains(err.Error(), "was deleted before all of it") {
+			request.AcceptDataLoss = true
+		}
+		return err
 	})
 }
 
@@ -383,17 +388,10 @@ func (s *standby) promote(ctx context.Context, url string, request *adminv1.Prom
 	if !request.GetForce() {
 		return nil
 	}
-	known, missing := 0, false
-	for _, p := range r.GetStandby().GetPartitions() {
-		if p.GetLacks() != nil {
-			known++
-		}
-		missing = missing || p.GetLacks() == nil || p.GetLacks().GetValue() > 0
-	}
-	// During faults the source may look lost. A patient promotion comes after them.
-	if missing && (known > 0 || s.plan.isPatient) {
-		s.to.fail("standby-whole", "--force promoted beside a source that answers: %v", r.GetStandby())
-	} else if !missing {
+	isMissing := func(p *adminv1.StandbyPartition) bool { return p.GetLacks() == nil || p.GetLacks().GetValue() > 0 }
+	if slices.ContainsFunc(r.GetStandby().GetPartitions(), isMissing) {
+		s.to.fail("standby-whole", "--force promoted a standby that may lack records: %v", r.GetStandby())
+	} else {
 		s.ledger.carried(before)
 		s.to.count("whole promotions", 1)
 	}

@@ -25,6 +25,7 @@ import (
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/broker/internal/access"
 	"github.com/ister-mq/ister/broker/internal/adminapi"
+	"github.com/ister-mq/ister/broker/internal/metadata"
 )
 
 // rightsRig is a broker with authorization, with secrets in it. The admin anna changes the ACLs of the user ben.
@@ -337,6 +338,51 @@ func TestAResetMovesNoHiddenOffset(t *testing.T) {
 		r.give(append(step.acls, "allow read group:billing"))
 		if status, answer := r.call(r.ben, "ResetOffsets", reset); status != step.status || offsets() != step.want {
 			t.Errorf("with %q: %d %s, and then %s", step.acls, status, answer, offsets())
+		}
+	}
+}
+
+// TestOnlyAReaderDirectsDeadLetters tries each change by which the records of a share group could go to another topic.
+func TestOnlyAReaderDirectsDeadLetters(t *testing.T) {
+	t.Parallel()
+	r := newRightsRig(t)
+	r.must(r.anna, "/v1/groups/{group}/receive", "")
+	const topicKey, copyKey = metadata.KeyDeadLetterTopic, metadata.KeyDeadLetterCopy
+	for _, mayRead := range []bool{false, true} {
+		acls := []string{"allow all topic:orders", "allow all group:workers"}
+		if mayRead {
+			acls = append(acls, "allow read topic:payroll")
+		}
+		r.give(acls)
+		for _, change := range []struct {
+			key    string
+			value  *string // nil: it is deleted
+			copies bool
+		}{
+			{topicKey, new("orders"), true}, {copyKey, new("true"), true}, {copyKey, nil, true},
+			{topicKey, nil, false}, {copyKey, new("false"), false},
+		} {
+			body, op := fmt.Sprintf(`"delete_config":[%q]`, change.key), kmsg.IncrementalAlterConfigOpDelete
+			var whole []kmsg.AlterConfigsRequestResourceConfig
+			if change.value != nil {
+				body, op = fmt.Sprintf(`"config":{%q:%q}`, change.key, *change.value), kmsg.IncrementalAlterConfigOpSet
+				whole = append(whole, kmsg.AlterConfigsRequestResourceConfig{Name: change.key, Value: change.value})
+			}
+			r.requests["some"] = &kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
+				ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: "workers",
+				Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: change.key, Op: op, Value: change.value}},
+			}}}
+			r.requests["whole"] = &kmsg.AlterConfigsRequest{Resources: []kmsg.AlterConfigsRequestResource{{
+				ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: "workers", Configs: whole,
+			}}}
+			want := mayRead || !change.copies
+			status, answer := r.call(r.ben, "AlterGroup", `{"group_id":"workers",`+body+`}`)
+			if (status == http.StatusOK) != want || strings.Contains(answer, "payroll") {
+				t.Errorf("may read %v, %s: %d %s", mayRead, body, status, answer)
+			}
+			if r.kafkaAllows("some") != want || r.kafkaAllows("whole") != (want || whole == nil) {
+				t.Errorf("may read %v, %s: Kafka's API decides otherwise", mayRead, body)
+			}
 		}
 	}
 }

@@ -124,14 +124,19 @@ func (s *State) CheckDeadLetters(p Principal, host, topic string) error {
 	return d.Refusal(p, Write, r)
 }
 
-// CheckStandby refuses a standby topic in which a principal could read records that it may not read in the source.
-func (s *State) CheckStandby(p Principal, host, standby, source string) error {
-	r := Resource{Topic, source}
-	d := s.Authorize(p, host, Read, r)
-	if d.Allowed || !s.Authorize(p, host, Read, Resource{Topic, standby}).Allowed {
-		return nil
+// CheckLetterSources refuses to let a principal direct the dead letters of a group that has a topic which it may not
+// read. The refusal names no topic, since the principal may not know it.
+func (s *State) CheckLetterSources(p Principal, host string, topics []string) error {
+	for _, topic := range topics {
+		r := Resource{Topic, topic}
+		if d := s.Authorize(p, host, Read, r); !d.Allowed {
+			no := refusal.New(refusal.NotAuthorized, "dead letters",
+				fmt.Sprintf("dead letters are copies of records, and %s may not read every topic of the group", p),
+				"ask a user who may read them; the broker's log names the topic")
+			return &DeniedError{Denial{Principal: p, Host: host, Action: Read, Resource: r, Rule: d.Rule}, no}
+		}
 	}
-	return d.Refusal(p, Read, r)
+	return nil
 }
 
 // isFor reports whether rules for one principal count for another.

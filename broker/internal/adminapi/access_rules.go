@@ -131,6 +131,8 @@ func (s accessService) unknownNames(ctx context.Context, r access.Rule) *adminv1
 	why := ""
 	switch {
 	case r.Effect != access.Deny:
+	case state.Holder(p) != p:
+		why = fmt.Sprintf("it counts for %s, since a certificate is the user of its common name", state.Holder(p))
 	case p.Type == access.TypeRole && !slices.Contains(state.Roles(), p.Name):
 		why = fmt.Sprintf("nobody has the role %q", p.Name)
 	case p.Type == access.TypeUser && state.Users[p.Name] == nil && p != access.Anonymous && p.Name != access.Everybody:

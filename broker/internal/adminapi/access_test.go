@@ -19,8 +19,10 @@ import (
 	"github.com/ister-mq/ister/admin/client"
 	"github.com/ister-mq/ister/broker/internal/access"
 	"github.com/ister-mq/ister/broker/internal/adminapi"
+	"github.com/ister-mq/ister/broker/internal/group"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
+	"github.com/ister-mq/ister/broker/internal/refusal"
 	"github.com/ister-mq/ister/internal/leaf/certs"
 )
 
@@ -489,6 +491,11 @@ func TestACertificateSetsNoPassword(t *testing.T) {
 	if _, err := c.as(login, 1).Access.AlterUser(t.Context(), change); err != nil {
 		t.Errorf("with the old password: %v", err)
 	}
+}
+
+// Overview knows no group.
+func (n *fakeNode) Overview(_ context.Context, id group.ID) (group.Overview, error) {
+	return group.Overview{}, refusal.New(refusal.GroupNotFound, string(id), "there is no such group", "")
 }
 
 // Brokers copy records for standby topics and to dead letter topics without asking for anybody's rights.

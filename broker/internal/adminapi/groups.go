@@ -266,6 +266,11 @@ func (s groupsService) AlterGroup(ctx context.Context,
 	if err := s.backend.Access().CheckDeadLetters(who.principal, who.host, deadLetters); err != nil {
 		return nil, err
 	}
+	if metadata.CopiesDeadLetters(config, request.GetDeleteConfig()) {
+		if err := s.mayCopyFrom(ctx, group.ID(request.GetGroupId())); err != nil {
+			return nil, err
+		}
+	}
 	command := &metadata.ConfigureGroup{
 		Group: request.GetGroupId(), Set: config, Delete: request.GetDeleteConfig(), ValidateOnly: request.GetDryRun(),
 	}
@@ -280,6 +285,19 @@ func (s groupsService) AlterGroup(ctx context.Context,
 	foreseen, _ := s.decide(command)
 	result, err := s.backend.Propose(withAnswer(ctx, answer(foreseen.Result)), command)
 	return answer(result), err
+}
+
+// mayCopyFrom refuses a caller that may not read all that a group could write to a dead letter topic.
+func (s groupsService) mayCopyFrom(ctx context.Context, id group.ID) error {
+	v := s.viewer(callerOf(ctx))
+	if !v.state.Enabled {
+		return nil
+	}
+	o, err := s.backend.Overview(ctx, id)
+	if err != nil && !refusal.Is(err, refusal.GroupNotFound) {
+		return err
+	}
+	return s.refuse(v.caller, v.state.CheckLetterSources(v.principal, v.host, o.SharedTopics()))
 }
 
 // DeleteGroup forgets a group.

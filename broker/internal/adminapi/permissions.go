@@ -132,7 +132,7 @@ var permissions = map[string]permission{
 	},
 	adminv1connect.GroupsServiceAlterGroupProcedure: {
 		needs: access.OnAny(access.AlterConfigs, access.Group), of: onGroup(access.AlterConfigs).of,
-		note: "and write or alter-configs for a dead letter topic",
+		note: "and write or alter-configs for a dead letter topic, with read for the share group's topics",
 	},
 	adminv1connect.GroupsServiceDeleteGroupProcedure: onGroup(access.Delete),
 

@@ -81,12 +81,6 @@ func (s topicsService) FollowTopic(ctx context.Context, request *adminv1.FollowT
 	}
 	from := request.GetSource()
 	source := &metadata.Source{Topic: names.KafkaTopic(from.GetTopic()), Cluster: from.GetCluster(), DelayMs: from.GetDelay().AsDuration().Milliseconds(), Keys: from.GetKeys()}
-	if source.Cluster == "" {
-		who := callerOf(ctx)
-		if err := s.backend.Access().CheckStandby(who.principal, who.host, name.Kafka(), source.Topic); err != nil {
-			return nil, err
-		}
-	}
 	if n := request.GetReplicationFactor(); n < 0 {
 		return nil, refusal.New(refusal.InvalidReplicas, name, fmt.Sprintf("replication_factor: got %d, expected 1 or more", n), "correct replication_factor")
 	}

@@ -74,6 +74,22 @@ func (o Overview) Lag() (records int64, known bool) {
 	return records, true
 }
 
+// SharedTopics lists the topics whose records a share group can give up: those that it has read, or subscribes to.
+func (o Overview) SharedTopics() []string {
+	if o.Kind != Share {
+		return nil
+	}
+	var topics []string
+	for _, p := range o.Positions {
+		topics = append(topics, p.Topic)
+	}
+	for _, m := range o.Members {
+		topics = append(topics, m.Topics...)
+	}
+	slices.Sort(topics)
+	return slices.Compact(topics)
+}
+
 // Positions lists what a group has stored of its progress, without members and high watermarks.
 func (s *State) Positions(id ID) []Position {
 	var out []Position

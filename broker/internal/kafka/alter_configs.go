@@ -2,11 +2,13 @@ package kafka
 
 import (
 	"context"
+	"errors"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/ister-mq/ister/broker/internal/access"
+	"github.com/ister-mq/ister/broker/internal/group"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/refusal"
 )
@@ -15,14 +17,14 @@ func init() {
 	register(api{
 		key: kmsg.AlterConfigs, name: "AlterConfigs", min: 0, max: 2, flexible: 2, bytesMax: 2 << 20,
 		rights: alterConfigsRights,
-		start:  small(alterConfigs), isChange: true,
+		start:  withCall(alterConfigs), isChange: true,
 	})
 }
 
 // alterConfigsRights are those of both APIs that change settings.
 var alterConfigsRights = rights{
 	each: all(may(access.AlterConfigs, access.AnyType)), check: maySendDeadLetters,
-	note: "and write or alter-configs for a dead letter topic",
+	note: "and write or alter-configs for a dead letter topic, with read for the share group's topics",
 }
 
 // maySendDeadLetters looks at the dead letter topics that a request names.
@@ -41,6 +43,26 @@ func maySendDeadLetters(q *question) *access.Permission {
 	return nil
 }
 
+// mayCopyFrom refuses a change of a group's dead letters to a client that may not read all topics of the group.
+func (k *call) mayCopyFrom(ctx context.Context, r resource, cmd *metadata.AlterTopic) error {
+	c, g := k.connection, k.connection.guard
+	isCopy := r.kind == kmsg.ConfigResourceTypeGroupConfig && metadata.CopiesDeadLetters(cmd.Set, cmd.Delete)
+	if !isCopy || g == nil || c.cfg.Overview == nil {
+		return nil
+	}
+	ctx, cancel := c.adminContext(ctx, 0)
+	defer cancel()
+	o, err := c.cfg.Overview(ctx, group.ID(r.name))
+	if err != nil && !refusal.Is(err, refusal.GroupNotFound) {
+		return err
+	}
+	err = g.state.CheckLetterSources(g.principal, g.host, o.SharedTopics())
+	if denied, isDenial := errors.AsType[*access.DeniedError](err); isDenial {
+		g.report(k.api.key, denied.Action, denied.Resource)
+	}
+	return err
+}
+
 // resource is what settings belong to.
 type resource struct {
 	kind kmsg.ConfigResourceType
@@ -48,7 +70,8 @@ type resource struct {
 }
 
 // alterConfigs replaces all settings of each resource by those of the request.
-func alterConfigs(ctx context.Context, l *listener, req *kmsg.AlterConfigsRequest, resp *kmsg.AlterConfigsResponse) {
+func alterConfigs(ctx context.Context, k *call, req *kmsg.AlterConfigsRequest, resp *kmsg.AlterConfigsResponse) {
+	l := k.connection.listener
 	count := make(map[resource]int, len(req.Resources))
 	for _, r := range req.Resources {
 		count[resource{r.ResourceType, r.ResourceName}]++
@@ -70,6 +93,9 @@ func alterConfigs(ctx context.Context, l *listener, req *kmsg.AlterConfigsReques
 			default:
 				cmd.Set[c.Name] = *c.Value
 			}
+		}
+		if err == nil {
+			err = k.mayCopyFrom(ctx, this, cmd)
 		}
 		out := kmsg.NewAlterConfigsResponseResource()
 		out.ResourceType, out.ResourceName = r.ResourceType, r.ResourceName

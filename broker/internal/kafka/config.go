@@ -2,11 +2,13 @@ package kafka
 
 import (
 	"cmp"
+	"context"
 	"log/slog"
 	"time"
 
 	"github.com/ister-mq/ister/broker/internal/access"
 	"github.com/ister-mq/ister/broker/internal/budget"
+	"github.com/ister-mq/ister/broker/internal/group"
 	"github.com/ister-mq/ister/broker/internal/oidc"
 )
 
@@ -70,6 +72,8 @@ type Config struct {
 	OthersLogIn bool
 	// Denied is told what the ACLs refuse. Default nil: nobody is.
 	Denied access.Reporter
+	// Overview describes a group wherever it is coordinated. Default nil: no group has topics to protect.
+	Overview func(context.Context, group.ID) (group.Overview, error)
 	// LoginMax is after how long clients with a password have to log in again (KIP-368). Those that do not are
 	// disconnected at their next request. Default 0: never.
 	LoginMax time.Duration

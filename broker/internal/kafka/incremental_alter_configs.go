@@ -13,12 +13,15 @@ func init() {
 	register(api{
 		key: kmsg.IncrementalAlterConfigs, name: "IncrementalAlterConfigs", min: 0, max: 1, flexible: 1, bytesMax: 2 << 20,
 		rights: alterConfigsRights,
-		start:  small(incrementalAlterConfigs), isChange: true,
+		start:  withCall(incrementalAlterConfigs), isChange: true,
 	})
 }
 
 // incrementalAlterConfigs changes single settings of each resource and leaves the others.
-func incrementalAlterConfigs(ctx context.Context, l *listener, req *kmsg.IncrementalAlterConfigsRequest, resp *kmsg.IncrementalAlterConfigsResponse) {
+func incrementalAlterConfigs(
+	ctx context.Context, k *call, req *kmsg.IncrementalAlterConfigsRequest, resp *kmsg.IncrementalAlterConfigsResponse,
+) {
+	l := k.connection.listener
 	count := make(map[resource]int, len(req.Resources))
 	for _, r := range req.Resources {
 		count[resource{r.ResourceType, r.ResourceName}]++
@@ -39,6 +42,9 @@ func incrementalAlterConfigs(ctx context.Context, l *listener, req *kmsg.Increme
 		err := judgeResource(this, n)
 		if err == nil {
 			err = readChanges(this.kind, cmd, r.Configs)
+		}
+		if err == nil {
+			err = k.mayCopyFrom(ctx, this, cmd)
 		}
 		at := len(resp.Resources)
 		resp.Resources = append(resp.Resources, out)

@@ -421,3 +421,10 @@ func (im *Image) StreamsTags(group string) []string {
 	value, _ := im.GroupSetting(group, KeyStreamsTags)
 	return listed(value)
 }
+
+// CopiesDeadLetters reports whether a change of a group's settings may have its records copied somewhere else.
+func CopiesDeadLetters(set map[string]string, deleted []string) bool {
+	copies, isSet := set[KeyDeadLetterCopy]
+	enablesCopies := isSet && copies != "false" || slices.Contains(deleted, KeyDeadLetterCopy)
+	return enablesCopies || set[KeyDeadLetterTopic] != ""
+}

@@ -125,6 +125,7 @@ func (n *Node) serveKafka() {
 		OthersLogIn:       !n.cfg.Insecure,
 		Tokens:            n.tokens,
 		Denied:            n.denials.Report,
+		Overview:          n.groups.Overview,
 		LoginMax:          n.cfg.LoginLifetime,
 		ConnectionsMax:    math.MaxInt32, // The ports bound them, by settings that may change.
 		Started:           n.cfg.startValues(),

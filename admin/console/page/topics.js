@@ -222,10 +222,15 @@ export const actions = {
   },
 
   async deleteTopic({ topic }) {
-    const given = await confirm({ title: `Delete ${topic}?`, goOn: "Delete it", danger: true, command: "topics delete " + topic,
-      content: [element("p", null, "All its records are deleted, on every broker. This cannot be undone."), field("name", "Type its name to confirm", { required: true, pattern: topic.replace(/[.*+?^${}()|[\]\\/-]/g, "\\$&"), autocomplete: "off" })] });
-    if (!given) return;
-    await call("Topics", "DeleteTopic", { name: topic });
+    const deleted = await confirm({ title: `Delete ${topic}?`, goOn: "Delete it", danger: true, command: "topics delete " + topic,
+      content: [element("p", null, "All its records are deleted, on every broker. This cannot be undone."),
+        field("name", `Type ${topic} to confirm`, { required: true, autocomplete: "off" })],
+      // The name is compared here and not by a pattern, since a browser ignores a pattern that it cannot parse.
+      send: ({ name }) => {
+        if (name.trim() !== topic) throw new Error(`You typed "${name}", and this topic is ${topic}. Nothing was deleted.`);
+        return call("Topics", "DeleteTopic", { name: topic });
+      } });
+    if (!deleted) return;
     location.hash = "#/topics";
   },
 };

@@ -104,12 +104,10 @@ func TestNoMessageSilencesADevice(t *testing.T) {
 		"auto-create-topics": "false",
 	})
 	c.topics(1)
-	for _, name := range []string{"small", "mqtt-dead-letters"} {
-		_, err := c.admin.Topics.CreateTopic(c.context(), &adminv1.CreateTopicRequest{
-			Name: "/default/" + name, Config: map[string]string{"max.message.bytes": "2500"},
-		})
-		c.mustNot(err)
-	}
+	_, err := c.admin.Topics.CreateTopic(c.context(), &adminv1.CreateTopicRequest{
+		Name: "/default/small", Config: map[string]string{"max.message.bytes": "2500"},
+	})
+	c.mustNot(err)
 	var sent []string
 	letters := 0
 	for name, bad := range map[string]struct {

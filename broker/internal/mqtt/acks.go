@@ -156,7 +156,7 @@ func (c *session) flush(out []byte) error {
 
 func (c *session) count(d *delivery) {
 	switch counters := c.cfg.Counters; {
-	case d.reply != nil:
+	case d.reply != nil, d.isDead && d.isEarlyPart():
 	case d.isDead:
 		counters.DeadLetters.Inc()
 	case d.failure == nil:

@@ -42,6 +42,7 @@ type message struct {
 	delay       time.Duration // of a will
 	refusal     *failure      // why this server does not take it, as far as the packet tells
 	omitted     string        // what was not kept of it, as a dead letter says that
+	part        part          // zero: the payload is whole
 }
 
 // connect is a CONNECT.

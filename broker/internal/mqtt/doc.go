@@ -2,7 +2,8 @@
 //
 // Invariants:
 //
-//   - A PUBACK of success follows the commit of the record or of its dead letter. PUBACKs are in order of arrival.
+//   - A PUBACK of success follows the commit of the record or of dead letters with its whole topic name and payload.
+//     PUBACKs are in order of arrival.
 //   - A message that can never be written is answered anyway: with a refusal, or after its dead letter. Only when
 //     neither is possible does the connection end without a PUBACK.
 //   - Nothing of a client's older connection, its will included, is written after a message of a newer connection. The
@@ -27,7 +28,7 @@
 //	fence.go     nodes that have missed such a call
 //	presence.go  sessions that outlive their connection
 //	session.go   the life of a connection
-//	read.go      reading its packets, and skipping those that are too large
+//	read.go      reading its packets, also those that are too large
 //	publish.go   from a message to a record
 //	qos2.go      messages that wait for their PUBREL
 //	dead.go      dead letters

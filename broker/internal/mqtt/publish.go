@@ -34,7 +34,7 @@ func (c *session) publish(ctx context.Context, first byte, body []byte) error {
 // start puts a message in flight. held is how many bytes of its packet are charged to the account. If a failure is
 // known at once and ends the connection, start returns it, so that no later message is written.
 func (c *session) start(ctx context.Context, m message, held int) error {
-	if m.refusal == nil && c.isIgnored(m.topic) || c.isRepeated(&m) {
+	if m.refusal == nil && c.isIgnored(&m) || c.isRepeated(&m) {
 		c.reply(appendAck([]byte{}, ackOf(&m), m.id), held)
 		return nil
 	}
@@ -114,17 +114,18 @@ func (c *session) route(name []byte) (string, *failure) {
 
 // isIgnored reports whether a message is a mosquitto bridge's notice that it is up or down, and no rule matches it.
 // Every bridge sends these notices, and they are not data.
-func (c *session) isIgnored(name []byte) bool {
-	return bytes.HasPrefix(name, []byte("$SYS/broker/connection/")) && bytes.HasSuffix(name, []byte("/state")) &&
-		c.cfg.Rules.topicOf(name) == ""
+func (c *session) isIgnored(m *message) bool {
+	isState := bytes.HasPrefix(m.topic, []byte("$SYS/broker/connection/")) && bytes.HasSuffix(m.topic, []byte("/state"))
+	isUpOrDown := string(m.payload) == "1" || string(m.payload) == "0"
+	return isState && isUpOrDown && c.cfg.Rules.topicOf(m.topic) == ""
 }
 
 // mayCreate reports whether the client may auto-create a topic, by the same rules as on the Kafka port.
 func (c *session) mayCreate(topic string) bool {
 	g := c.cfg.Gateway
 	return c.cfg.CreatesTopics() &&
-		(g.Allows(c.caller, access.Create, access.Resource{Type: access.Topic, Name: topic}) ||
-			g.Allows(c.caller, access.Create, access.ClusterResource))
+		(g.Allows(c.caller, access.Create, access.ClusterResource) ||
+			g.Authorize(c.caller, access.Create, access.Resource{Type: access.Topic, Name: topic}) == nil)
 }
 
 // find looks a topic up. If the topic is missing and may be created, find creates it with config.

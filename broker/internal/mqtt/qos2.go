@@ -87,9 +87,10 @@ func (c *session) inherit(left digests) {
 	c.memory.Force(len(left) * unreleasedBytes)
 }
 
-// isRepeated reports a message of QoS 2 that is written already, or on its way.
+// isRepeated reports a message of QoS 2 that is written already, or on its way. The last part of a payload
+// does not identify its message, so a message in parts is written again.
 func (c *session) isRepeated(m *message) bool {
-	if m.qos != 2 || c.version != version311 {
+	if m.qos != 2 || c.version != version311 || m.isPart() {
 		return false
 	}
 	isRepeated, isGrown := c.unreleased.add(m)

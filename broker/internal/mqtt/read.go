@@ -52,7 +52,7 @@ func (c *session) readPacket(ctx context.Context) error {
 	}
 	c.source.patience = max(c.source.patience, stallTimeout)
 	if size > c.cfg.PacketBytesMax-headerBytes(size) {
-		return c.skipPacket(ctx, first, size)
+		return c.refusePacket(ctx, first, size)
 	}
 	body, err := c.readBody(ctx, size)
 	if err != nil {
@@ -83,15 +83,13 @@ func (c *session) readBody(ctx context.Context, size int) ([]byte, error) {
 	return body, err
 }
 
-// skipPacket refuses a packet above the limit. For a PUBLISH, it keeps the topic name and the packet id and discards
-// the rest as it arrives, because the client would resend the message for ever unless it gets an answer.
-func (c *session) skipPacket(ctx context.Context, first byte, size int) error {
+// refusePacket refuses a packet above the limit. The client would resend a PUBLISH for ever unless it gets an answer. In
+// version 5 the answer is a refusal, so the payload is discarded. In version 3.1.1 it can only be a success, so the
+// payload has to be kept.
+func (c *session) refusePacket(ctx context.Context, first byte, size int) error {
 	tooLarge := failf(packetTooLarge, "a packet has %d bytes, expected at most %d (--mqtt-packet-bytes-max)",
 		size+headerBytes(size), c.cfg.PacketBytesMax)
-	m := message{
-		qos: first & flagQoS >> 1, isDuplicate: first&flagDuplicate != 0,
-		payload: []byte{}, refusal: tooLarge, omitted: omittedRecord,
-	}
+	m := message{qos: first & flagQoS >> 1, isDuplicate: first&flagDuplicate != 0, refusal: tooLarge}
 	if first&0xf0 != packetPublish || m.qos == 3 || c.version == version5 && m.qos == 0 ||
 		c.version == version311 && !c.canBury() {
 		return tooLarge
@@ -100,30 +98,63 @@ func (c *session) skipPacket(ctx context.Context, first byte, size int) error {
 	if c.version == version5 {
 		c.source.patience = headWait
 	}
-	read, isWhole := c.readHead(&m)
+	read, isWhole := c.readHead(ctx, &m)
 	if c.source.patience = patience; !isWhole || read > size {
 		return tooLarge
+	}
+	if c.version == version311 {
+		return c.keepPayload(ctx, m, size-read)
 	}
 	if _, err := c.in.Discard(size - read); err != nil {
 		return err
 	}
 	c.writer.Count(size)
-	return c.start(ctx, m, 0)
+	return c.start(ctx, m, len(m.topic))
 }
 
-// readHead reads the topic name, truncated to the longest allowed name, and the packet id.
-func (c *session) readHead(m *message) (read int, isWhole bool) {
+// readHead reads the topic name, which stays charged to the account, and the packet id.
+func (c *session) readHead(ctx context.Context, m *message) (read int, isWhole bool) {
 	var length uint16
-	if binary.Read(c.in, binary.BigEndian, &length) != nil {
-		return 0, false
+	err := binary.Read(c.in, binary.BigEndian, &length)
+	if err == nil {
+		m.topic, err = c.readBody(ctx, int(length))
 	}
-	m.topic = make([]byte, min(int(length), topicBytesMax))
-	if _, err := io.ReadFull(c.in, m.topic); err != nil {
-		return 0, false
-	}
-	if _, err := c.in.Discard(int(length) - len(m.topic)); err != nil || m.qos == 0 {
+	if err != nil || m.qos == 0 {
 		return 2 + int(length), err == nil
 	}
-	err := binary.Read(c.in, binary.BigEndian, &m.id)
+	err = binary.Read(c.in, binary.BigEndian, &m.id)
 	return 4 + int(length), err == nil && m.id != 0
+}
+
+// keepPayload reads the payload of a refused message, and starts its dead letter. A payload that the connection may not
+// hold at once goes in parts. Only the last part has the packet id. Answers are in order, and none follows a part that
+// was not written, so the client gets its acknowledgement only after all parts are committed.
+func (c *session) keepPayload(ctx context.Context, m message, size int) error {
+	most := c.cfg.letterBytesMax()
+	if size > most {
+		m.part = newPart(size)
+	}
+	for ; size > most; size -= most {
+		early := message{topic: m.topic, refusal: m.refusal, part: m.part}
+		if err := c.startPayload(ctx, early, most, 0); err != nil {
+			return err
+		}
+		if err := c.flight.enter(ctx); err != nil {
+			return err
+		}
+		m.part.offset += most
+	}
+	return c.startPayload(ctx, m, size, len(m.topic))
+}
+
+// startPayload reads size bytes as the payload of m, and puts m in flight. The account is already charged for held
+// other bytes of m.
+func (c *session) startPayload(ctx context.Context, m message, size, held int) (err error) {
+	if m.payload, err = c.readBody(ctx, size); err != nil {
+		return err
+	}
+	if size == 0 {
+		m.payload = []byte{} // A nil value would be a tombstone.
+	}
+	return c.start(ctx, m, held+size)
 }

@@ -33,6 +33,9 @@ type Config struct {
 	Counters      Counters
 }
 
+// heldBytesMax is the largest message that fits a connection's share of the memory budget.
+func (c *Config) heldBytesMax() int { return c.Gateway.Memory().Largest() / (copies + 1) }
+
 // Counters count messages by what became of them.
 type Counters struct{ Written, DeadLetters, Refused, Failed interface{ Inc() } }
 
@@ -58,7 +61,7 @@ type Server struct {
 
 // Serve begins to accept clients.
 func Serve(l net.Listener, cfg Config) *Server {
-	cfg.PacketBytesMax = min(cfg.PacketBytesMax, cfg.Gateway.Memory().Largest()/(copies+1))
+	cfg.PacketBytesMax = min(cfg.PacketBytesMax, cfg.heldBytesMax())
 	s := &Server{
 		cfg: cfg, listener: l, sessions: map[*session]struct{}{}, clients: map[clientKey][]*session{},
 		sessionCalls: make(chan struct{}, sessionCallsMax),

@@ -78,7 +78,7 @@ func (c *session) awaitReturn(ctx context.Context, most time.Duration) bool {
 func (c *session) writeWill() {
 	ctx, d, done := c.server.draining, &delivery{message: *c.will}, make(chan struct{})
 	c.will, c.caller = nil, c.caller.WithoutExpiry()
-	if c.isIgnored(d.topic) {
+	if c.isIgnored(&d.message) {
 		return
 	}
 	_ = c.write(ctx, d, c.willWriter, func() { close(done) }) // d has the failure too.
@@ -93,7 +93,7 @@ func (c *session) writeWill() {
 // checkWill refuses a will that could not be written. A version 3.1.1 client cannot be told that a rule is missing, and
 // such devices often have a will that nobody can change. So their will is accepted, and becomes a dead letter.
 func (c *session) checkWill() *failure {
-	if c.will == nil || c.isIgnored(c.will.topic) {
+	if c.will == nil || c.isIgnored(c.will) {
 		return nil
 	}
 	_, f := c.route(c.will.topic)

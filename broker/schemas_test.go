@@ -158,6 +158,9 @@ func TestRegistrySpeaksConfluentsAPI(t *testing.T) {
 		{"POST /subjects/s/versions {", refused(400)},
 		{`POST /subjects/s/versions {"schema":{"type":"int"}}`, refused(42201)},
 		{`POST /subjects/s/versions {"schema":"\"int\"","ruleSet":{"domainRules":[{"name":"x"}]}}`, refused(42210)},
+		{`POST /subjects/s/versions {"schema":"\"int\"","ruleSet":{"encodingRules":[{"name":"x"}]}}`, refused(42210)},
+		{`POST /subjects/s/versions {"schema":"\"int\"","metadata":{"tags":{"a":["PII"]}}}`, refused(42210)},
+		{`POST /subjects/s/versions {"schema":"\"int\"","schemaTagsToAdd":[{"tags":["PII"]}]}`, refused(42210)},
 		{"POST /subjects/%00/versions" + long, refused(42208)},
 		{`POST /subjects/s/versions {"schema":"` + strings.Repeat("x", schema.TextMaxBytes+1) + `"}`, refused(42209)},
 	})

@@ -126,7 +126,8 @@ func errRefusedVersions(leftOut []leftOutVersion) error {
 	return &client.Refusal{
 		Kind: adminv1.Refusal_INVALID, Reason: "INVALID_SCHEMA",
 		Message: "nothing was imported, since Ister refuses " + plural(len(leftOut), "version", "versions") + lines.String(),
-		Advice:  "import the others with --skip-refused; a context takes a cluster of its own, and --from-context",
+		Advice: "import the others with --skip-refused; a context takes a cluster of its own, and --from-context; " +
+			"leave a subject with a data contract at its registry, or take its entries out of \"contracts\" in an export",
 	}
 }
 

@@ -55,6 +55,12 @@ func onlyContext(all client.SchemaExport, name string) client.SchemaExport {
 			some.Settings = append(some.Settings, s)
 		}
 	}
+	for _, c := range all.Contracts {
+		if subject, isInside := within(c.Subject); isInside || c.Subject == "" {
+			c.Subject = subject
+			some.Contracts = append(some.Contracts, c)
+		}
+	}
 	return some
 }
 
@@ -104,6 +110,9 @@ func (v leftOutVersion) String() string {
 // splitRefused parses every version as the registry will, which would name only the first that it refuses.
 func splitRefused(source, here client.SchemaExport) (taken client.SchemaExport, leftOut []leftOutVersion) {
 	j := importJudge{byVersion(here.Versions, source.Versions), map[subjectVersion]judged{}}
+	for at, err := range underContract(source) {
+		j.results[at] = judged{err: err}
+	}
 	taken = client.SchemaExport{NextID: source.NextID}
 	for _, v := range source.Versions {
 		if err := j.judge(subjectVersion{v.Subject, v.Version}).err; err != nil {
@@ -118,6 +127,22 @@ func splitRefused(source, here client.SchemaExport) (taken client.SchemaExport, 
 		}
 	}
 	return taken, leftOut
+}
+
+// underContract refuses every version of a subject that has rules or tags. If the versions without them were imported,
+// a serializer that uses the latest version would write with one of those, and so not encrypt what it did before.
+func underContract(source client.SchemaExport) map[subjectVersion]error {
+	what, refused := map[string]string{}, map[subjectVersion]error{}
+	for _, c := range source.Contracts {
+		what[c.Subject] = c.What
+	}
+	for _, v := range source.Versions {
+		if found := cmp.Or(what[v.Subject], what[""]); found != "" {
+			refused[subjectVersion{v.Subject, v.Version}] = fmt.Errorf(
+				"its subject has a data contract (%s), which serializers would stop following", found)
+		}
+	}
+	return refused
 }
 
 type importJudge struct {

@@ -21,6 +21,27 @@ type SchemaExport struct {
 	Hidden int `json:"hidden,omitempty"`
 	// Stripped names what was left out of another registry: metadata, rules, aliases and the settings that go with them.
 	Stripped []string `json:"stripped,omitempty"`
+	// Contracts are those of Stripped without which records would be written or read in another way.
+	Contracts []DataContract `json:"contracts,omitempty"`
+}
+
+// DataContract is the rules or the tags that another registry has for a subject, or with Subject "" for all subjects.
+// Serializers act on them, for example by encrypting a field.
+type DataContract struct {
+	Subject string `json:"subject"`
+	What    string `json:"what"`
+}
+
+// noteContract notes a rule set or metadata, unless it has only properties, which describe a schema for people.
+func (e *SchemaExport) noteContract(subject, where string, value any) {
+	fields, _ := value.(map[string]any)
+	for _, name := range slices.Sorted(maps.Keys(fields)) {
+		list, _ := fields[name].([]any)
+		members, _ := fields[name].(map[string]any)
+		if name != "properties" && len(list)+len(members) > 0 {
+			e.Contracts = append(e.Contracts, DataContract{subject, name + " in " + where})
+		}
+	}
 }
 
 // SubjectSettings are what was set for a subject, or with Subject "" for the registry.
@@ -105,6 +126,7 @@ func (s Schemas) exportSettings(ctx context.Context, subject string, out *Schema
 			settings.Normalize = new(value == true)
 		case value != nil && value != false && value != "":
 			out.Stripped = append(out.Stripped, fmt.Sprintf("the setting %s of %s", name, cmp.Or(subject, "the registry")))
+			out.noteContract(subject, "the setting "+name, value)
 		}
 	}
 	out.Settings = append(out.Settings, settings)
@@ -133,6 +155,8 @@ func (s Schemas) exportSubject(ctx context.Context, subject string, out *SchemaE
 		if len(one.Metadata)+len(one.Rules) > 0 {
 			out.Stripped = append(out.Stripped, fmt.Sprintf("the metadata and rules of %s version %d", subject, version))
 		}
+		out.noteContract(subject, fmt.Sprintf("the rule set of version %d", version), one.Rules)
+		out.noteContract(subject, fmt.Sprintf("the metadata of version %d", version), one.Metadata)
 		one.Deleted = !slices.Contains(live, version)
 		out.Versions, out.NextID = append(out.Versions, one.Schema), max(out.NextID, one.ID+1)
 	}

@@ -161,3 +161,48 @@ func TestImportCatchesUpAfterBothSidesHaveMovedOn(t *testing.T) {
 	expectWords(t, mirror(), "version 3 is newer")
 	expectWords(t, schemasCommand(t, "get leaf", "", 0), "4")
 }
+
+// Each place where a registry keeps rules or tags, by each way in. Version 1 of the subject has none, and must stay out
+// too: a serializer that uses the latest version would write with it, and encrypt nothing.
+func TestImportRefusesWhatWouldLoseItsRules(t *testing.T) {
+	const rule = `[{"name":"encrypt","type":"ENCRYPT","tags":["PII"]}]`
+	t.Chdir(t.TempDir())
+	t.Setenv("ISTER_ADMIN_ENDPOINT", startBroker(t))
+	for _, c := range []struct {
+		path, fields string
+		isRefused    bool
+	}{
+		{"/subjects/pay/versions/2", `"ruleSet":{"domainRules":` + rule + `}`, true},
+		{"/subjects/pay/versions/2", `"ruleSet":{"migrationRules":` + rule + `}`, true},
+		{"/subjects/pay/versions/2", `"ruleSet":{"encodingRules":` + rule + `}`, true},
+		{"/subjects/pay/versions/2", `"metadata":{"tags":{"P.card":["PII"]}}`, true},
+		{"/subjects/pay/versions/2", `"metadata":{"sensitive":["key"]}`, true},
+		{"/config/pay", `"defaultRuleSet":{"domainRules":` + rule + `}`, true},
+		{"/config/pay", `"overrideMetadata":{"tags":{"**.card":["PII"]}}`, true},
+		{"/config", `"overrideRuleSet":{"domainRules":` + rule + `}`, true},
+		{"/config", `"defaultMetadata":{"tags":{"**.card":["PII"]}}`, true},
+		{"/subjects/pay/versions/2", `"ruleSet":{"domainRules":[]},"metadata":{"tags":{}}`, false},
+		{"/subjects/pay/versions/2", `"metadata":{"properties":{"owner":"anna"}}`, false},
+	} {
+		answers := map[string]string{
+			"/subjects": `["pay"]`, "/subjects/pay/versions": "[1,2]", "/schemas": "[]",
+			"/config": `{"compatibilityLevel":"NONE"}`, "/config/pay": `{"compatibilityLevel":"NONE"}`,
+			"/subjects/pay/versions/1": `{"subject":"pay","version":1,"id":1,"schema":"\"int\""}`,
+			"/subjects/pay/versions/2": `{"subject":"pay","version":2,"id":2,"schema":"\"long\""}`,
+		}
+		answers[c.path] = "{" + c.fields + "," + answers[c.path][1:]
+		source := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			_, _ = w.Write([]byte(answers[r.URL.Path]))
+		}))
+		t.Cleanup(source.Close)
+		schemasCommand(t, "export all.json --from "+source.URL, "", 0)
+		for _, from := range []string{"--from " + source.URL, "all.json", "all.json --from-context ."} {
+			if !c.isRefused {
+				expectWords(t, schemasCommand(t, "import --dry-run "+from, "", 0), "Would add 2 versions")
+				continue
+			}
+			expectWords(t, schemasCommand(t, "import "+from, "", 2), "version 1 of pay", "version 2 of pay", "data contract")
+			expectWords(t, schemasCommand(t, "import --skip-refused "+from, "", 0), "Added 0 versions")
+		}
+	}
+}

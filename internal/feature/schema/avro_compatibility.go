@@ -8,8 +8,8 @@ import (
 )
 
 // avroComparison accepts a pair only if the Java library's check accepts it and the library can really read the
-// records. The two do not always agree. Like the library, it ignores logical types, and mostly compares names without
-// their namespaces.
+// records. The two do not always agree. Like the library, it mostly compares names without their namespaces. Unlike
+// it, it compares logical types.
 type avroComparison struct {
 	comparison[*avroType]
 	renaming avroRenaming
@@ -47,7 +47,7 @@ func (c *avroComparison) types(reader, writer *avroType) (found []difference) {
 	case reader.kind == avroUnion:
 		return c.branch(reader, writer)
 	case slices.Contains(avroPromotions[reader.kind], writer.kind):
-		return nil
+		return logicalDifferences(reader, writer)
 	case reader.kind != writer.kind:
 		return differ("TYPE_MISMATCH", "The type at path PATH in the READER cannot read the type in the WRITER",
 			fmt.Sprintf("reader type: %s not compatible with writer type: %s", reader.kind.upper(), writer.kind.upper()))
@@ -69,7 +69,7 @@ func (c *avroComparison) types(reader, writer *avroType) (found []difference) {
 	if !c.spend(len(writer.symbols)) {
 		return nil
 	}
-	return slices.Concat(found, missingSymbols(reader, writer), c.fields(reader, writer))
+	return slices.Concat(found, logicalDifferences(reader, writer), missingSymbols(reader, writer), c.fields(reader, writer))
 }
 
 func (k avroKind) upper() string { return strings.ToUpper(k.String()) }

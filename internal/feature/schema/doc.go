@@ -6,6 +6,7 @@
 //
 //	schema.go                    Parse, the limits, and the wire format
 //	compatibility.go             levels, messages, and the comparison of two graphs of types
+//	meaning.go                   changes of meaning: Avro's logical types, and annotations
 //	jsontree.go                  JSON that keeps the order of members
 //	ids.go                       which numbers in records may be schema ids
 //	subject.go                   which names a subject can have
@@ -26,6 +27,7 @@
 //	protobuf_maps.go             the names of the entries of maps
 //	protobuf_options.go          options as text
 //	protobuf_compatibility.go    its rules of compatibility
+//	protobuf_meaning.go          its rules for values that would read as others
 //	protobuf_payload.go          message indexes, validation and JSON
 //	jsonschema.go                JSON Schema: compilation and references
 //	jsonschema_payload.go        validation within a bound on work

@@ -29,6 +29,8 @@ type jsonSchema struct {
 	root *jsonschema.Schema
 	// anchors are the subschemas to which a $dynamicRef or a $recursiveRef can lead.
 	anchors []*jsonschema.Schema
+	// annotations are those of the subschemas. The library does not keep them.
+	annotations map[*jsonschema.Schema]annotations
 }
 
 // jsonLoader takes the place of the library's loader, which reads files. It knows only the references.
@@ -38,7 +40,8 @@ type jsonLoader struct {
 	subschemas   int
 	instructions int
 	patterns     map[string]pattern
-	anchors      []string // locations
+	anchors      []string               // locations
+	annotations  map[string]annotations // by location
 }
 
 // parseJSONSchema treats a schema without $schema as draft 7, as Confluent does, unless only another draft allows it.
@@ -59,7 +62,7 @@ func parseJSONSchema(text string, references []Reference) (*jsonSchema, error) {
 }
 
 func compileJSONSchema(tree any, references []Reference, draft *jsonschema.Draft) (*jsonSchema, error) {
-	l := &jsonLoader{references: references, patterns: map[string]pattern{}}
+	l := &jsonLoader{references: references, patterns: map[string]pattern{}, annotations: map[string]annotations{}}
 	document, err := l.document(tree, jsonBase+"#")
 	if err != nil {
 		return nil, err
@@ -71,7 +74,7 @@ func compileJSONSchema(tree any, references []Reference, draft *jsonschema.Draft
 	if err := compiler.AddResource(jsonBase, document); err != nil {
 		return nil, compileError(err)
 	}
-	s := &jsonSchema{text: string(appendTree(nil, tree))}
+	s := &jsonSchema{text: string(appendTree(nil, tree)), annotations: map[*jsonschema.Schema]annotations{}}
 	if s.root, err = compiler.Compile(jsonBase); err != nil {
 		return nil, compileError(err)
 	}
@@ -79,6 +82,9 @@ func compileJSONSchema(tree any, references []Reference, draft *jsonschema.Draft
 		if anchor, err := compiler.Compile(location); err == nil { // Otherwise it was data, as in "examples".
 			s.anchors = append(s.anchors, anchor)
 		}
+	}
+	if len(l.annotations) > 0 {
+		s.annotate(s.root, l.annotations)
 	}
 	return s, nil
 }
@@ -126,7 +132,7 @@ func (l *jsonLoader) Load(location string) (any, error) {
 // locationMaxBytes bounds the JSON pointer of a subschema, which repeats the names of all enclosing subschemas.
 const locationMaxBytes = 4000
 
-// document converts a tree to the library's types, and notes its anchors.
+// document converts a tree to the library's types, and notes its anchors and annotations.
 func (l *jsonLoader) document(tree any, location string) (_ any, err error) {
 	if len(location) > locationMaxBytes {
 		return nil, fmt.Errorf("the path to a part of the schema has more than %d bytes", locationMaxBytes)
@@ -144,6 +150,9 @@ func (l *jsonLoader) document(tree any, location string) (_ any, err error) {
 		l.subschemas++
 		if v.get("$dynamicAnchor") != nil || v.get("$recursiveAnchor") == true {
 			l.anchors = append(l.anchors, location)
+		}
+		if found := jsonAnnotations(v); len(found) > 0 {
+			l.annotations[location] = found
 		}
 		members := make(map[string]any, len(v))
 		for i := 0; i < len(v) && err == nil; i++ {

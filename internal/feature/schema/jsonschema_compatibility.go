@@ -3,6 +3,7 @@ package schema
 import (
 	"encoding/json"
 	"fmt"
+	"maps"
 	"math/big"
 	"slices"
 
@@ -12,7 +13,7 @@ import (
 // jsonNode is a subschema reduced to one kind, which is how Confluent's registry compares them: a list of types is an
 // anyOf, and keywords of several kinds, such as a type with an enum, are an allOf.
 //
-// Like that registry, the comparison does not look at format, if, contains, propertyNames and unevaluated*.
+// Like that registry, the comparison does not look at if, contains, propertyNames and unevaluated*.
 type jsonNode struct {
 	kind      string             // a type but "integer", or: any, never, enum, not, allOf, anyOf, oneOf
 	schema    *jsonschema.Schema // with the keywords of a type
@@ -29,11 +30,15 @@ func (n *jsonNode) isCombined() bool { return n.isSum() || n.kind == "allOf" }
 type jsonComparison struct {
 	comparison[*jsonNode]
 	nodes map[*jsonschema.Schema]*jsonNode
+	// annotations are those of both schemas, since the two change places under a "not" and in a oneOf.
+	annotations map[*jsonschema.Schema]annotations
 }
 
 func (s *jsonSchema) differences(writer format) []difference {
 	c := &jsonComparison{nodes: map[*jsonschema.Schema]*jsonNode{nil: {kind: "any"}}}
 	c.rules = c.kinds
+	c.annotations = maps.Clone(s.annotations)
+	maps.Copy(c.annotations, writer.(*jsonSchema).annotations)
 	return c.run(c.node(s.root), c.node(writer.(*jsonSchema).root))
 }
 
@@ -167,15 +172,19 @@ func (c *jsonComparison) kinds(reader, writer *jsonNode) []difference {
 			return under("not", differ("NOT_TYPE_EXTENDED", "The READER excludes more at path PATH than the WRITER", ""))
 		}
 	case "string":
-		return stringDifferences(reader.schema, writer.schema)
+		return append(stringDifferences(reader.schema, writer.schema), c.meanings(reader, writer)...)
 	case "number":
-		return numberDifferences(reader, writer)
+		return append(numberDifferences(reader, writer), c.meanings(reader, writer)...)
 	case "object":
 		return c.objects(reader.schema, writer.schema)
 	case "array":
 		return c.arrays(reader.schema, writer.schema)
 	}
 	return nil
+}
+
+func (c *jsonComparison) meanings(reader, writer *jsonNode) []difference {
+	return annotationDifferences(c.annotations[reader.schema], c.annotations[writer.schema])
 }
 
 func (c *jsonComparison) reads(reader, writer *jsonNode) bool {

@@ -3,6 +3,7 @@ package schema
 import (
 	"fmt"
 	"iter"
+	"slices"
 	"strconv"
 
 	"google.golang.org/protobuf/reflect/protoreflect"
@@ -10,6 +11,7 @@ import (
 
 // protoComparison decides as Confluent's registry does. Messages are matched by name, and fields by number. Fields,
 // enums and their values may come and go, and a field may change within the types that share its encoding.
+// Unlike that registry, it also demands that values read as they were written.
 type protoComparison struct {
 	comparison[protoreflect.Descriptor]
 	reader, writer protoreflect.FileDescriptor
@@ -69,7 +71,7 @@ func (c *protoComparison) message(reader, writer protoreflect.MessageDescriptor)
 	}
 	for old := range listed(writer.Fields()) {
 		if field := reader.Fields().ByNumber(old.Number()); field != nil {
-			at(old, c.field(field, old))
+			at(old, append(c.field(field, old), reusedNumber(field, old)...))
 		} else if old.Cardinality() == protoreflect.Required {
 			at(old, differ("REQUIRED_FIELD_REMOVED", "The READER lacks the required field at path PATH in the WRITER", ""))
 		}
@@ -157,7 +159,7 @@ func (c *protoComparison) field(reader, writer protoreflect.FieldDescriptor) []d
 		return differ("FIELD_KIND_CHANGED",
 			"The field at path PATH is of another kind (scalar, map or message) in the READER than in the WRITER", both())
 	case reader.Message() != nil:
-		return c.namedType(reader.Message(), writer.Message(), both)
+		return slices.Concat(c.namedType(reader.Message(), writer.Message(), both), c.values(reader, writer))
 	case encoding != encodingOf(writer.Kind()):
 		return differ("FIELD_SCALAR_KIND_CHANGED",
 			"The scalar field at path PATH has another encoding in the READER than in the WRITER", both())
@@ -167,7 +169,7 @@ func (c *protoComparison) field(reader, writer protoreflect.FieldDescriptor) []d
 			"The numeric field at path PATH has another label in the READER than in the WRITER",
 			fmt.Sprintf("%s cannot read %s", reader.Cardinality(), writer.Cardinality()))
 	}
-	return nil
+	return c.values(reader, writer)
 }
 
 func (c *protoComparison) namedType(reader, writer protoreflect.MessageDescriptor, both func() string) []difference {

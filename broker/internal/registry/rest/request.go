@@ -174,6 +174,9 @@ type schemaBody struct {
 	Version  int32          `json:"version"`
 	Metadata map[string]any `json:"metadata"`
 	RuleSet  map[string]any `json:"ruleSet"`
+	// Confluent's registry would change the tags in the schema's text by these.
+	TagsToAdd    []any `json:"schemaTagsToAdd"`
+	TagsToRemove []any `json:"schemaTagsToRemove"`
 }
 
 // schema reads a schema. The caller must be allowed to describe the subjects that the schema references, since a
@@ -182,9 +185,9 @@ func (r *request) schema() (body schemaBody, _ error) {
 	if err := r.decode(&body); err != nil {
 		return body, err
 	}
-	if !isEmpty(body.Metadata) || !isEmpty(body.RuleSet) {
+	if !isEmpty(body.Metadata) || !isEmpty(body.RuleSet) || len(body.TagsToAdd)+len(body.TagsToRemove) > 0 {
 		return body, registry.Errorf(registry.InvalidRuleSet,
-			"This registry has no data contracts: leave metadata and ruleSet out")
+			"This registry has no data contracts: leave metadata, ruleSet, schemaTagsToAdd and schemaTagsToRemove out")
 	}
 	for i := range body.References {
 		body.References[i].Subject = unqualified(body.References[i].Subject)

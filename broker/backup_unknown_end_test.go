@@ -9,6 +9,7 @@ import (
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/backup"
+	"github.com/ister-mq/ister/admin/client"
 )
 
 // A leader restarts below min ISR with a record that is not committed, so it cannot tell its latest offset.
@@ -34,7 +35,9 @@ func TestBackupSavesWhatIsKnownToBeCommitted(t *testing.T) {
 	store, _ := newStore(t)
 	made, err := backup.Create(c.context(), c.backupOptions(store), nil)
 	c.mustNot(err)
-	c.mustNot(made.Refusal())
+	if !client.IsReason(made.Refusal(), backup.ReasonIncomplete) {
+		t.Errorf("got %v, expected that the backup is called incomplete", made.Refusal())
+	}
 	m := made.Manifest
 	if m.Offsets() != 11 {
 		t.Errorf("the backup has %d offsets, expected the 11 committed ones", m.Offsets())

@@ -27,7 +27,8 @@ func (o Options) clusterConfig(ctx context.Context) (*adminv1.GetBrokerConfigRes
 func (o Options) saveClusterConfig(ctx context.Context, m *Manifest) error {
 	config, err := o.clusterConfig(ctx)
 	if client.IsReason(err, "NOT_AUTHORIZED") {
-		return nil // The settings of groups need the same permission, and LeftOut names both.
+		m.noteUnseen(brokerSettingsWords)
+		return nil
 	}
 	m.BrokerConfig = config.GetConfig()
 	return err

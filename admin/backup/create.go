@@ -8,7 +8,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/dustin/go-humanize/english"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"golang.org/x/sync/errgroup"
@@ -38,6 +37,8 @@ type Options struct {
 	// WithoutQuorum lets Create read the replicas that are left where the cluster has no controller. Such a backup is
 	// not consistent, so a schedule should rather wait for the controller.
 	WithoutQuorum bool
+	// Schedule names the schedule for which Create makes a backup and PruneSeries prunes. It is empty outside a schedule.
+	Schedule string
 	// Progress, when set, is called now and then, from one goroutine at a time.
 	Progress func(Progress)
 }
@@ -75,7 +76,7 @@ type Created struct {
 	Damaged []string
 	// Restoring are the topics that were left out because their restore has not ended.
 	Restoring []string
-	// Denied says what a backup of the whole cluster lacks because its maker may not see it.
+	// Denied names the topics, their settings, the groups and the schemas that its maker may not see.
 	Denied []string
 	// Lost says what a backup without a quorum lacks because the brokers that had it do not answer, or because only
 	// the remote store has it.
@@ -89,12 +90,16 @@ func (c Created) Refusal() error {
 	switch {
 	case len(c.Denied) > 0:
 		return incomplete(c.Manifest.ID, c.Denied,
-			"let this user describe and read them (`ister admin acls list`), or name the topics to save with --topic")
+			"let this user describe all topics and groups, as the role operator does, and remove what denies that "+
+				"(`ister admin acls list`)")
 	case len(c.Lost) > 0 && c.Manifest.lacks.isInStore:
 		return incomplete(c.Manifest.ID, c.Lost, "keep the older backups, the remote store and the brokers' "+
 			"disks: `ister admin cluster recover` brings a cluster back that reads the store")
 	case len(c.Lost) > 0:
 		return incomplete(c.Manifest.ID, c.Lost, "keep the older backups, and the disks of the brokers that are down")
+	case c.Manifest != nil && len(c.Manifest.unknownTails()) > 0:
+		return incomplete(c.Manifest.ID, c.Manifest.unknownTails(),
+			"keep the older backups, bring the other replicas back, and make a backup again")
 	case c.Manifest != nil && len(c.Manifest.Only) > 0 && len(c.Manifest.lacks.deleted) > 0:
 		return incomplete(c.Manifest.ID, c.Manifest.lacks.deletedWords(),
 			"keep the older backups that have what was deleted, and leave it out of --topic from now on")
@@ -102,19 +107,10 @@ func (c Created) Refusal() error {
 	return nil
 }
 
-// lacks is what a look at the cluster passed over.
-type lacks struct {
-	restoring, lost, deleted   []string
-	hiddenTopics, hiddenGroups int
-	hiddenSubjects             int
-	// isInStore reports that some of lost is in the remote store.
-	isInStore bool
-}
-
 // Create makes a backup of the topics named, or of all. What the caller may not see does not keep it from saving the
 // rest: see Created.Refusal.
 func Create(ctx context.Context, o Options, topics []string) (Created, error) {
-	m := &Manifest{Format: formatName, Version: formatVersion, Began: time.Now().UTC()}
+	m := &Manifest{Format: formatName, Version: formatVersion, Began: time.Now().UTC(), Schedule: o.Schedule}
 	lease, err := beginBackup(ctx, o.Store)
 	if err != nil {
 		return Created{}, err
@@ -214,32 +210,6 @@ func (m *Manifest) noteChoice(named []string) {
 	}
 	m.Only = append(m.Only, m.lacks.deleted...)
 	slices.Sort(m.Only)
-}
-
-// noteLacks writes into the manifest what the backup lacks, so that a restore can say it as well.
-func (c *Created) noteLacks() {
-	m := c.Manifest
-	c.Restoring, c.Lost = m.lacks.restoring, m.lacks.lost
-	for _, topic := range c.Restoring {
-		m.LeftOut = append(m.LeftOut, fmt.Sprintf("topic %s, whose restore had not ended", topic))
-	}
-	var hidden []string
-	if n := m.lacks.hiddenTopics; n > 0 {
-		hidden = append(hidden, english.Plural(n, "topic", "")+" that its maker may not see")
-	}
-	if n := m.lacks.hiddenGroups; n > 0 {
-		hidden = append(hidden, "the positions of "+english.Plural(n, "group", "")+" that its maker may not see")
-	}
-	if n := m.lacks.hiddenSubjects; n > 0 {
-		hidden = append(hidden, "the schemas of "+english.Plural(n, "subject", "")+" that its maker may not see")
-	}
-	if len(m.Only) == 0 { // Otherwise nobody knows whether the groups read these topics.
-		c.Denied = hidden
-	}
-	tails := m.unknownTails()
-	m.LeftOut = slices.Concat(m.LeftOut, hidden, c.Lost, tails, c.Expired, m.lacks.deletedWords())
-	m.Whole = len(m.Only) == 0 && len(c.Restoring) == 0 && m.lacks.hiddenTopics == 0 && !m.WithoutQuorum &&
-		len(tails) == 0
 }
 
 // describe lists the topics with their settings, except those that the cluster keeps for itself. Topics that are

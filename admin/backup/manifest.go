@@ -45,6 +45,10 @@ type Manifest struct {
 	// Only has the full names of the topics that were asked for, sorted. It is empty in a backup of a whole cluster.
 	Only []string `json:"only,omitempty"`
 
+	// Schedule names the schedule that made the backup, which alone prunes it. It is empty in a backup that was made by
+	// hand, or by an older release.
+	Schedule string `json:"schedule,omitempty"`
+
 	// LeftOut names what was asked for and is not in the backup, each with the reason.
 	LeftOut []string `json:"left_out,omitempty"`
 	// Whole reports that every topic of the cluster is in it. The release before did not write this.

@@ -25,9 +25,11 @@ type Pruned struct {
 }
 
 // Prune removes all but the newest backups of each series, and the chunks that no remaining backup needs. A series is
-// the backups of one cluster with one choice of topics. So the backups of a new, empty cluster never displace the
-// backups of the lost cluster that it replaces, and backups of one topic never displace full backups. The newest
-// complete backup of a series stays, however many incomplete backups follow it.
+// the backups of one cluster and one schedule with one choice of topics. So the backups of a new, empty cluster never
+// displace the backups of the lost cluster that it replaces, and backups of one topic never displace full backups.
+//
+// A backup also stays as long as every newer one of its series lacks a kind of thing that it has. So the newest
+// complete backup stays, and so does the best one of a series that never had a complete backup.
 //
 // Prune may run concurrently with Create, Restore, Verify and itself, in any process. A backup that is being read
 // stays, and so does every object that this package did not write.
@@ -46,7 +48,7 @@ func PruneSeries(ctx context.Context, o Options, topics []string, keep int) (Pru
 	if err != nil {
 		return Pruned{}, err
 	}
-	own := &Manifest{Cluster: status.GetClusterId(), Only: slices.Clone(topics)}
+	own := &Manifest{Cluster: status.GetClusterId(), Only: slices.Clone(topics), Schedule: o.Schedule}
 	restoring := map[string]bool{}
 	for _, t := range listed.GetTopics() {
 		for i, name := range topics {
@@ -63,10 +65,9 @@ func PruneSeries(ctx context.Context, o Options, topics []string, keep int) (Pru
 }
 
 // series returns a key that is the same for backups that replace each other.
-func (m *Manifest) series() string { return m.Cluster + " " + strings.Join(m.Only, " ") }
-
-// isComplete reports that a backup has all that was asked for.
-func (m *Manifest) isComplete() bool { return m.isWhole() || len(m.Only) > 0 && len(m.LeftOut) == 0 }
+func (m *Manifest) series() string {
+	return m.Cluster + " " + strconv.Quote(m.Schedule) + " " + strings.Join(m.Only, " ")
+}
 
 // addChunks adds the names of the objects that hold the backup's records.
 func (m *Manifest) addChunks(to map[string]bool) {
@@ -133,7 +134,7 @@ func (p *pruning) choose(ctx context.Context, found catalog, keep int,
 		isRead[e.backup] = true
 	}
 	var old []string
-	newer, hasComplete := map[string]int{}, map[string]bool{}
+	newer := map[string][]gaps{} // of the backups that stay, by series
 	for i, id := range slices.Backward(found.ids) {
 		p.seen[id] = true
 		m, err := load(ctx, p.store, id)
@@ -150,9 +151,8 @@ func (p *pruning) choose(ctx context.Context, found catalog, keep int,
 			return nil, err // What it needs is not known, so nothing may go.
 		case m.ID != id: // Somebody copied it, in order to keep it.
 			p.stays(m)
-		case newer[m.series()] < keep || isRead[id] || isSpared(m) || m.isComplete() && !hasComplete[m.series()]:
-			newer[m.series()]++
-			hasComplete[m.series()] = hasComplete[m.series()] || m.isComplete()
+		case len(newer[m.series()]) < keep || isRead[id] || isSpared(m) || !m.gaps().isReplacedBy(newer[m.series()]):
+			newer[m.series()] = append(newer[m.series()], m.gaps())
 			p.stays(m)
 		default:
 			old = append(old, id)

@@ -15,15 +15,18 @@ import (
 	"github.com/ister-mq/ister/internal/leaf/text"
 )
 
-// groupsPerRequest bounds how many groups one request asks for their settings.
-const groupsPerRequest = 100
+// configsPerRequest bounds how many groups or topics one request asks for their settings.
+const configsPerRequest = 100
 
 // saveSettings fills in what belongs to no topic: the settings of groups, and in a full backup also the namespaces and
 // the broker settings.
 func (o Options) saveSettings(ctx context.Context, c *cluster, m *Manifest) (err error) {
 	if m.GroupSettings, err = c.groupSettings(ctx); isDenied(err) {
-		m.LeftOut = append(m.LeftOut, "the settings of groups and brokers, which its maker may not see")
+		m.noteUnseen(groupSettingsWords)
 	} else if err != nil {
+		return err
+	}
+	if m.lacks.hiddenConfigs, err = c.countHiddenConfigs(ctx, m.Topics); err != nil {
 		return err
 	}
 	if len(m.Only) > 0 {
@@ -35,6 +38,7 @@ func (o Options) saveSettings(ctx context.Context, c *cluster, m *Manifest) (err
 	}
 	listed, err := o.Admin.Namespaces.ListNamespaces(ctx, &adminv1.ListNamespacesRequest{})
 	if client.IsReason(err, "NOT_AUTHORIZED") {
+		m.noteUnseen(namespacesWords)
 		return nil // Those that have topics come back with them.
 	}
 	for _, n := range listed.GetNamespaces() {
@@ -43,6 +47,35 @@ func (o Options) saveSettings(ctx context.Context, c *cluster, m *Manifest) (err
 		}
 	}
 	return err
+}
+
+// countHiddenConfigs counts the topics whose settings the caller may not see. The admin API lists such a topic as if it
+// had no settings, and only Kafka's API tells the two apart.
+func (c *cluster) countHiddenConfigs(ctx context.Context, topics []Topic) (hidden int, _ error) {
+	var names []string
+	for _, t := range topics {
+		if len(t.Config) == 0 {
+			names = append(names, t.KafkaName)
+		}
+	}
+	for some := range slices.Chunk(names, configsPerRequest) {
+		request := kmsg.NewPtrDescribeConfigsRequest()
+		for _, name := range some {
+			request.Resources = append(request.Resources, kmsg.DescribeConfigsRequestResource{
+				ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: name, ConfigNames: []string{"cleanup.policy"},
+			})
+		}
+		described, err := request.RequestWith(ctx, c.client)
+		if err != nil {
+			return 0, fmt.Errorf("look up the settings of topics: %w", err)
+		}
+		for _, one := range described.Resources {
+			if one.ErrorCode == kerr.TopicAuthorizationFailed.Code {
+				hidden++
+			}
+		}
+	}
+	return hidden, nil
 }
 
 func isDenied(err error) bool {
@@ -72,7 +105,7 @@ func (c *cluster) groupSettings(ctx context.Context) (map[string]map[string]stri
 		return nil, fmt.Errorf("list the groups with settings: %w", err)
 	}
 	out := map[string]map[string]string{}
-	for some := range slices.Chunk(listed.ConfigResources, groupsPerRequest) {
+	for some := range slices.Chunk(listed.ConfigResources, configsPerRequest) {
 		request := kmsg.NewPtrDescribeConfigsRequest()
 		for _, g := range some {
 			request.Resources = append(request.Resources,

@@ -32,6 +32,8 @@ type backupOptions struct {
 	trustStore bool
 	// withoutQuorum is not a flag: create has it, and schedule waits for the controller.
 	withoutQuorum bool
+	// schedule is the interval of the schedule that makes the backups, which tells it from other schedules.
+	schedule string
 }
 
 func (a *app) backupCommand() *cobra.Command {
@@ -71,6 +73,7 @@ func (c *call) backup(o backupOptions, do func(backup.Options) error) error {
 		defer with.Kafka.Close()
 		with.Admin, with.BytesPerSecond, with.TrustStore = c.Client, rate, o.trustStore
 		with.WithoutQuorum = o.withoutQuorum
+		with.Schedule = o.schedule
 		if err = do(with); client.AsRefusal(err) == nil && kerr.IsRetriable(err) { // as without a leader
 			return notServed(err)
 		}
@@ -176,9 +179,6 @@ func (c *call) createBackup(o backupOptions) error {
 		fmt.Fprintf(w, "Backup %s: %s, %s. Copied %s; %s were there already.\n", r.Backup,
 			plural(r.Topics, "topic", "topics"),
 			plural(r.Groups, "consumer group", "consumer groups"), size(r.BytesCopied), size(r.BytesReused))
-		if !r.Access && len(o.topics) == 0 && !m.WithoutQuorum {
-			fmt.Fprintln(w, "Users and ACLs are not in it: you may not see them.")
-		}
 		for _, topic := range r.Restoring {
 			fmt.Fprintf(w, "Topic %s is not in it: its restore has not ended.\n", topic)
 		}
@@ -201,8 +201,8 @@ goes on where it stopped: run the command again.
 Where the cluster has lost its quorum, it saves the best replica of each partition that a
 broker still has. Do that before 'ister admin cluster recover --unsafe'.
 
-Exit status 4 with BACKUP_INCOMPLETE: the backup was made, but without topics or groups that
-you may not see, or of which no replica answered.`,
+Exit status 4 with BACKUP_INCOMPLETE: the backup was made, but without topics, their
+settings, groups or schemas that you may not see, or without records that no replica could give.`,
 		Example: `  ister admin backup create ` + placeExample + `
   ister admin backup create s3://company-backups/ister --rate 50MB`,
 		Args: oneArgument("LOCATION", placeExample),

@@ -30,8 +30,8 @@ func (a *app) backupScheduleCommand() *cobra.Command {
 Run it as a service. A backup that fails is reported and tried again. An error that needs a
 person, such as a missing topic, permission or bucket, ends the command with its exit status.
 
-It removes only backups of this cluster with the same choice of topics, and none that is
-being restored. Other backups may be made at LOCATION meanwhile.`,
+It removes only backups that a schedule with the same --every and --topic has made of this
+cluster, and none that is being restored. Other backups may be made at LOCATION meanwhile.`,
 		Example: `  ister admin backup schedule ` + placeExample + ` --every 6h --keep 28`,
 		Args:    oneArgument("LOCATION", placeExample),
 		RunE: a.runFor(forever, func(c *call) error {
@@ -41,6 +41,7 @@ being restored. Other backups may be made at LOCATION meanwhile.`,
 			if keep < 1 {
 				return c.wrong("--keep", fmt.Sprint(keep), "1 or more")
 			}
+			o.schedule = every.String()
 			return backupSchedule{
 				every:  every,
 				create: func() error { return c.createBackup(o) },
@@ -116,7 +117,8 @@ func (c *call) pruneBackups(o backupOptions, keep int) error {
 	if err != nil {
 		return err
 	}
-	gone, err := backup.PruneSeries(c.context, backup.Options{Admin: c.Client, Store: store}, o.topics, keep)
+	with := backup.Options{Admin: c.Client, Store: store, Schedule: o.schedule}
+	gone, err := backup.PruneSeries(c.context, with, o.topics, keep)
 	if len(gone.Backups)+gone.Chunks > 0 {
 		_, _ = fmt.Fprintf(c.stderr, "Removed %s, %s.\n",
 			plural(len(gone.Backups), "old backup", "old backups"), size(gone.Bytes))

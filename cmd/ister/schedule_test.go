@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"io"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -29,23 +30,28 @@ func TestScheduleRemovesOnlyItsOwnBackups(t *testing.T) {
 	t.Chdir(t.TempDir())
 	newCrew(t, 1)
 	mustRun(t, "admin topics create orders")
-	create := func(flags string) string {
-		made, _ := mustRun(t, "admin backup create place "+flags)
-		return strings.TrimSuffix(strings.Fields(made)[1], ":")
-	}
-	whole, _, beingRestored := create(""), create(""), create("--topic /default/orders")
-	old := create("--topic /default/orders")
-	mustRun(t, "admin topics create back --config restore.in.progress=true --config restore.backup="+beingRestored)
-	schedule := func(flags string) int {
+	// schedule runs until it prints a word, and returns its status and all that it printed.
+	schedule := func(flags, word string) (int, string) {
 		ctx, stop := context.WithTimeout(t.Context(), time.Minute)
 		defer stop()
-		words := strings.Fields("admin backup schedule --keep 1 " + flags)
-		return cli.Execute(ctx, newCommand(), words, io.Discard, stopAt{"Removed", stop})
+		var said strings.Builder
+		out := io.MultiWriter(&said, stopAt{word, stop})
+		return cli.Execute(ctx, newCommand(), strings.Fields("admin backup schedule "+flags), out, out), said.String()
 	}
+	idOf := regexp.MustCompile(`\d{8}T[\d.]+Z`).FindString
+	scheduled := func(flags string) string {
+		_, said := schedule("place "+flags, "Copied")
+		return idOf(said)
+	}
+	byHand, _ := mustRun(t, "admin backup create place --topic orders")
+	beingRestored := scheduled("--topic /default/orders")
+	staying := []string{idOf(byHand), beingRestored, scheduled(""), scheduled("--topic orders --every 168h")}
+	old := scheduled("--topic /default/orders --every 1440m")
+	mustRun(t, "admin topics create back --config restore.in.progress=true --config restore.backup="+beingRestored)
 	for flags, want := range map[string]int{
 		"place --topic orders": cli.ExitOK, "place --topic typo": cli.ExitMissing, "ftp://place": cli.ExitUsage,
 	} {
-		if got := schedule(flags); got != want {
+		if got, _ := schedule("--keep 1 "+flags, "Removed"); got != want {
 			t.Errorf("%s: got status %d, expected %d", flags, got, want)
 		}
 	}
@@ -54,7 +60,7 @@ func TestScheduleRemovesOnlyItsOwnBackups(t *testing.T) {
 		t.Fatal(err)
 	}
 	ids, err := backup.IDs(t.Context(), store)
-	if err != nil || len(ids) != 4 || ids[0] != whole || ids[2] != beingRestored || slices.Contains(ids, old) {
+	if err != nil || len(ids) != len(staying)+1 || !slices.Equal(ids[:len(staying)], staying) || slices.Contains(ids, old) {
 		t.Errorf("got %v, %v, expected only %s to be gone", ids, err, old)
 	}
 }

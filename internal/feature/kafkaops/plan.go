@@ -123,7 +123,7 @@ func makePlan(v *View, goal Goal, s state) (*Plan, error) {
 	found := findings{}
 	found.foreign(v, s.Batch)
 	found.denied(v, plan.Moves)
-	found.unreadable(v, slices.Concat(underWay, plan.Moves), goal)
+	found.unreadable(v, goal)
 	if s.Goal == nil { // A topic that is deleted later does not stop the moves.
 		found.uncompared(v, goal)
 	}

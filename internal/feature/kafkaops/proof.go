@@ -3,6 +3,7 @@ package kafkaops
 import (
 	"context"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"regexp"
 	"slices"
@@ -76,12 +77,12 @@ func (r *run) endEarlierProof(ctx context.Context) error {
 	}
 }
 
-// unreadable names the topics that would move and that the proof could not compare, which leaves it without a verdict.
-func (l *findings) unreadable(v *View, moves []Move, goal Goal) {
+// unreadable names the topics that the proof could not compare, which leaves it without a verdict.
+func (l *findings) unreadable(v *View, goal Goal) {
 	var topics []string
-	for _, m := range moves {
-		if v.unreadable[m.Topic] && goal.Compared.Has(m.Topic, false) && !slices.Contains(topics, m.Topic) {
-			topics = append(topics, m.Topic)
+	for _, topic := range slices.Sorted(maps.Keys(v.unreadable)) {
+		if v.unreadable[topic] && goal.Compared.Has(topic, false) {
+			topics = append(topics, topic)
 		}
 	}
 	if len(topics) > 0 {

@@ -512,12 +512,13 @@ func TestTheNextCallLeavesNoTopicOfAKilledCallsProof(t *testing.T) {
 	}
 }
 
-func TestAProofThatCouldNotReadWhatMovesIsRefusedAtTheStart(t *testing.T) {
-	for compared, want := range map[string]bool{"*": true, "b,c*": false, "": false} {
+func TestAProofThatCouldNotReadWhatItComparesIsRefusedAtTheStart(t *testing.T) {
+	for compared, want := range map[string]bool{"*": true, "b,c*": true, "b": false, "": false} {
 		try(t, Goal{Kind: Decommission, Brokers: []int32{3}, Compared: runfile.ParseCompared(compared)}, func(tr *trial) {
 			tr.unreadable = map[string]bool{"a": true, "c": true} // Broker 3 has no replica of c.
 			_, err := tr.run()
-			if isRefused := strings.Contains(fmt.Sprint(err), "ACL Read on Topic:a") && tr.at.IsZero(); isRefused != want || !want && err != nil {
+			isRefused := strings.Contains(fmt.Sprint(err), "ACL Read on Topic:") && tr.at.IsZero()
+			if isRefused != want || !want && err != nil {
 				t.Errorf("comparing %q: got %v, and the last change at %v", compared, err, tr.at)
 			}
 		})

@@ -99,7 +99,7 @@ func judge(p *partition, t *tally, before, after rules, now time.Time) Result {
 	code, _ := errors.AsType[*kerr.Error](p.err)
 	isDenied := code == kerr.TopicAuthorizationFailed
 	// A changed record stays changed. All else that counts against a partition may pass.
-	r.isFinal = len(t.differ) > 0 || r.Outcome != Lost && (r.Outcome != Unknown || p.err == nil || isDenied)
+	r.isFinal = len(t.differ) > 0 || r.Outcome != Lost && (!r.Outcome.isDoubt() || p.err == nil || isDenied)
 	return r
 }
 
@@ -120,13 +120,15 @@ func explain(p *partition, t *tally, before, after rules, now time.Time) (Outcom
 		return Lost, fmt.Sprintf("the record at offset %d is gone, and neither retention nor compaction explains that",
 			t.missing[len(t.missing)-1].offset)
 	case !p.isListed && p.highest == p.start && p.highest >= 0 && t.total == 0:
-		return NotRead, "its topic was empty, and was deleted"
+		return EndOnly, "its topic was empty, and was deleted"
 	case p.err != nil && (p.isMoved || !p.isListed || t.total > 0):
 		return Unknown, unreadable(p.err)
 	case p.err != nil:
 		return NotRead, unreadable(p.err)
 	case !p.hasBaseline && p.isMoved:
 		return Unknown, "it could not be read before it moved: " + unreadable(p.firstErr)
+	case !p.hasBaseline && p.isNew:
+		return EndOnly, "it was created during the proof"
 	case !p.hasBaseline:
 		return NotRead, unreadable(p.firstErr)
 	case len(t.missing) > 0 && !compacts:
@@ -155,7 +157,7 @@ func explain(p *partition, t *tally, before, after rules, now time.Time) (Outcom
 
 func unreadable(err error) string {
 	if errors.Is(err, kerr.TopicAuthorizationFailed) {
-		return "this login lacks the ACL Read on the topic"
+		return "this login lacks the ACL Read on the topic; grant it, or name only the other topics with --compare"
 	}
 	return fmt.Sprint(err)
 }

@@ -22,7 +22,7 @@ type Outcome string
 const (
 	// Same: its end has not gone back, and each sample is as it was or was removed by the topic's rules.
 	Same Outcome = "same"
-	// EndOnly: its end has not gone back, and the topic's rules have removed all samples.
+	// EndOnly: its end has not gone back, and it has no sample to compare: it had none, or its rules have removed all.
 	EndOnly Outcome = "end_only"
 	// Lost: it lacks a record that consumers could read.
 	Lost Outcome = "lost"
@@ -31,6 +31,9 @@ const (
 	// NotRead: nothing could be compared, but neither did it move.
 	NotRead Outcome = "not_read"
 )
+
+// isDoubt reports an outcome that shows no loss, and rules none out.
+func (o Outcome) isDoubt() bool { return o == Unknown || o == NotRead }
 
 // Result is that of one partition.
 type Result struct {
@@ -99,11 +102,13 @@ func (r *Report) groupsWith(outcome Outcome) []GroupResult {
 	return xslices.Filter(r.Groups, func(g GroupResult) bool { return g.Outcome == outcome })
 }
 
-// Doubts is the number of partitions and groups that are Unknown.
-func (r *Report) Doubts() int64 { return r.Count(Unknown) + int64(len(r.groupsWith(Unknown))) }
+// Doubts is the number of partitions and groups that are Unknown or NotRead.
+func (r *Report) Doubts() int64 {
+	return r.Count(Unknown) + r.Count(NotRead) + int64(len(r.groupsWith(Unknown)))
+}
 
 // Doubt says why the first of them is; "" if there is none.
-func (r *Report) Doubt() string { return cmp.Or(r.First(Unknown), r.doubtOfGroups()) }
+func (r *Report) Doubt() string { return cmp.Or(r.First(Unknown), r.First(NotRead), r.doubtOfGroups()) }
 
 func (r *Report) doubtOfGroups() string {
 	unknown := r.groupsWith(Unknown)

@@ -59,7 +59,7 @@ type Watch struct {
 
 	// Begin, the goroutine that looks, and Compare own these, one after the other.
 	partitions map[name]*partition
-	rules      map[string]rules // by topic, as they were at the first look
+	rules      map[string]rules // by topic, as they were at the first look; nil until that has ended
 	groups     *groups
 }
 
@@ -91,6 +91,7 @@ type partition struct {
 	name
 	placement         // as last seen
 	isListed, isMoved bool
+	isNew             bool  // the first look did not list it
 	start, end        int64 // as last seen; -1 before that
 	hasOffsets        bool  // the last look got both
 	err               error // why the last look did not get all that it asked for
@@ -215,7 +216,7 @@ func (w *Watch) locate(ctx context.Context, adopts bool) error {
 	}
 	for name, at := range listed {
 		if w.partitions[name] == nil && adopts {
-			w.partitions[name] = &partition{name: name, placement: at, start: -1, end: -1, highest: -1}
+			w.partitions[name] = &partition{name: name, placement: at, isNew: w.rules != nil, start: -1, end: -1, highest: -1}
 		}
 	}
 	for _, p := range w.partitions {

@@ -174,6 +174,10 @@ func TestWhatHappensToAPartitionGetsItsOutcome(t *testing.T) {
 			if len(report.Partitions) != 1 || report.Count(c.want) != 1 || !strings.Contains(report.Summary(), c.says) {
 				t.Errorf("got %+v\n%s\nexpected %s, %q", report.Partitions, report.Summary(), c.want, c.says)
 			}
+			passes := report.Count(Lost) == 0 && report.Doubts() == 0 && report.Doubt() == ""
+			if passes != (c.want == Same || c.want == EndOnly) {
+				t.Errorf("%s: %d doubts, %q", c.want, report.Doubts(), report.Doubt())
+			}
 		})
 	}
 }
@@ -210,6 +214,22 @@ func TestAWatchOnlyReadsAndWaitsForANewLeader(t *testing.T) {
 	report, err := w.Compare(t.Context(), time.Minute)
 	r.must(err)
 	if len(report.Partitions) != 1 || report.Count(Same) != 1 {
+		t.Errorf("got %s", report.Summary())
+	}
+}
+
+func TestAPartitionWithNothingToLoseLeavesNoDoubt(t *testing.T) {
+	r := newRig(t, nil)
+	r.must(r.kafka.CreateTopic("empty", 1, nil))
+	w, err := Begin(t.Context(), r.client, Config{Topics: []string{"empty", "[nt]*"}, Every: time.Hour})
+	r.must(err)
+	w.Close()
+	r.must(r.kafka.DeleteTopic("empty"))
+	r.must(r.kafka.CreateTopic("new", 1, nil))
+	r.must(w.locate(t.Context(), true)) // The last look finds it, and does not get as far as its offsets.
+	report, err := w.Compare(t.Context(), 0)
+	r.must(err)
+	if len(report.Partitions) != 3 || report.Doubts() != 0 {
 		t.Errorf("got %s", report.Summary())
 	}
 }

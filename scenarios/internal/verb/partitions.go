@@ -36,10 +36,10 @@ type compareSamplesOutputs struct {
 	Partitions int64  `json:"partitions" doc:"partitions that were watched"`
 	Moved      int64  `json:"moved" doc:"those with another leader, epoch or replicas at some poll"`
 	Same       int64  `json:"same" doc:"partitions that still have their end offset, and every sample that has not expired"`
-	EndOnly    int64  `json:"end_only" doc:"partitions that still have their end offset, but whose samples have all expired"`
+	EndOnly    int64  `json:"end_only" doc:"partitions that still have their end offset, but no sample to compare"`
 	Lost       int64  `json:"lost" doc:"partitions that lack a record which could be read before"`
-	Unknown    int64  `json:"unknown" doc:"partitions that moved, were deleted or were trimmed, and could not be compared; and groups whose committed offsets are gone, went back or could not be read"`
-	NotRead    int64  `json:"not_read" doc:"partitions that could not be read, and did not move"`
+	Unknown    int64  `json:"unknown" doc:"partitions that could not be read or compared; and groups whose committed offsets are gone, went back or could not be read"`
+	NotRead    int64  `json:"not_read" doc:"those of the unknown partitions that could not be read, and did not move"`
 	Doubt      string `json:"doubt" doc:"why the first is unknown"`
 	Summary    string `json:"summary" doc:"what was compared and what was not, in one line"`
 
@@ -108,7 +108,7 @@ func partitionsSample(ctx context.Context, env *Env, in sampleInputs) (sampleOut
 	*s = sampled{true, client, watch}
 	out := sampleOutputs{TookMS: since(start)}
 	if denied := watch.Denied; len(denied) > 0 {
-		out.Denied = fmt.Sprintf("this login lacks the ACL Read on %s (%d in all); a move of those is inconclusive",
+		out.Denied = fmt.Sprintf("this login lacks the ACL Read on %s (%d in all), so the comparison will be inconclusive",
 			strings.Join(denied[:min(len(denied), deniedNamed)], ", "), len(denied))
 	}
 	return out, nil

@@ -70,7 +70,7 @@ func CoverageOf(cases []intercept.Case, attempts []Attempt) Coverage {
 			return slices.ContainsFunc(attempts, func(x Attempt) bool { return x.Kind == one.Kind && is(x) })
 		}
 		switch {
-		case has(func(x Attempt) bool { return x.Hit }):
+		case has(Attempt.HasFired):
 			c.Fired = append(c.Fired, one)
 		case has(func(x Attempt) bool { return !x.Inapplicable }):
 			c.Missed = append(c.Missed, one)

@@ -143,6 +143,7 @@ func (a *App) settle(ctx context.Context, outcomes []intercept.Outcome, unsettle
 			return err
 		}
 	}
+	a.ledger.pass(outcomes[0].Skipped)
 	if err := a.awaitBackoff(ctx, outcomes); err != nil {
 		return err
 	}

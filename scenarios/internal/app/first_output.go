@@ -36,7 +36,7 @@ func (a *App) AwaitOutput(ctx context.Context) error {
 		return err
 	}
 	// Until a partition has a committed offset, its next owner begins where auto.offset.reset says, by default at the
-	// end. That happens once in a group's life, and is not what faults are meant to show.
+	// end. intercept.ForgetOffsets shows that, so the other faults wait, and are not blamed for it.
 	began := time.Now()
 	err = a.poll(ctx, func() bool {
 		return a.ledger.tally().neverCommitted == 0 || len(a.Traits().Groups) == 0 || time.Since(began) > firstCommitMax

@@ -17,7 +17,7 @@ const floorShare = 5
 type Floor struct {
 	// Essential faults must hit if they apply.
 	Essential []string
-	// Fixed faults must have been tried if they apply, and so must the cases up to RankMax.
+	// Fixed faults must have been tried if they apply, and then hit. The cases up to RankMax must have been tried.
 	Fixed   []string
 	RankMax int
 	// IsShort says that the user has given the run too little time for those. It may pass, and names what it lacks.
@@ -47,13 +47,19 @@ func (f Floor) Quiet(c Coverage) (fitting int) {
 // HasEnough reports whether enough cases have fired.
 func (f Floor) HasEnough(c Coverage) bool { return floorShare*len(c.Fired) >= f.Quiet(c) }
 
-// Unfired is the essential faults that apply to the program, and have not hit.
+// Unfired is the faults that apply to the program and have not fired: the essential ones, and the fixed ones that were
+// tried.
 func (f Floor) Unfired(c Coverage) (unfired []intercept.Kind) {
-	for _, name := range f.Essential {
+	wasMissed := func(name string) bool {
+		return slices.ContainsFunc(c.Missed, func(one intercept.Case) bool { return string(one.Kind) == name })
+	}
+	for _, name := range slices.Concat(f.Essential, xslices.Filter(f.Fixed, wasMissed)) {
 		kind := intercept.Kind(name)
 		isCase := func(one intercept.Case) bool { return bareKind(one.Kind) == bareKind(kind) }
 		// A fault that hit has shown its bug, and one that cannot apply has none to show.
-		isSettled := func(x Attempt) bool { return bareKind(x.Kind) == bareKind(kind) && (x.Hit || x.Inapplicable) }
+		isSettled := func(x Attempt) bool {
+			return bareKind(x.Kind) == bareKind(kind) && (x.HasFired() || x.Inapplicable)
+		}
 		if slices.ContainsFunc(slices.Concat(c.Missed, c.Untried), isCase) && !slices.ContainsFunc(c.Attempts, isSettled) {
 			unfired = append(unfired, kind)
 		}
@@ -103,7 +109,7 @@ func (f Floor) Shortfall(c Coverage) string {
 			joined(f.untried, ", "))
 	}
 	if unfired := f.Unfired(c); len(unfired) > 0 {
-		return fmt.Sprintf("an essential fault never fired: %s. Run it again; if the program never gets to that moment, "+
+		return fmt.Sprintf("a fault of the plan never fired: %s. Run it again; if the program never gets to that moment, "+
 			"give --faults default,-%s", joined(unfired, ", "), joined(unfired, ",-"))
 	}
 	if !f.HasEnough(c) {

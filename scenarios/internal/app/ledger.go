@@ -140,6 +140,18 @@ func (l *ledger) advance(p *partition) *partition {
 	return p
 }
 
+// pass takes the inputs that a copy has skipped off their queues. They stay owed, but must leave room for the later
+// ones, whose commit shows that they are lost.
+func (l *ledger) pass(skipped []intercept.Span) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, s := range skipped {
+		if p := l.partitions[s.Partition]; p != nil {
+			p.reached = max(p.reached, s.To)
+		}
+	}
+}
+
 // send notes an input before it is written, so that its output can never come first. It returns the input's index.
 func (l *ledger) send(in input, outcome effect.Outcome) int {
 	l.mu.Lock()

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"io"
 	"regexp"
 	"slices"
@@ -32,7 +33,7 @@ type extractor struct {
 }
 
 func (x extractor) record(r *kgo.Record) effect.Output {
-	out := effect.Output{ID: x.id.read(r), Text: excerpt(string(r.Value))}
+	out := effect.Output{ID: x.id.read(r), Checksum: crc32.ChecksumIEEE(r.Value), Text: excerpt(string(r.Value))}
 	if x.part != nil {
 		out.Part = x.part.read(r)
 	}
@@ -117,7 +118,8 @@ func (x extractor) table(printed []byte) ([]effect.Output, error) {
 		}
 		line, _ := reader.FieldPos(0)
 		out := effect.Output{ID: cell(row, at.id), Part: cell(row, at.part)}
-		out.Offset, out.Text = int64(line), excerpt(strings.Join(row, string(reader.Comma)))
+		whole := strings.Join(row, string(reader.Comma))
+		out.Offset, out.Checksum, out.Text = int64(line), crc32.ChecksumIEEE([]byte(whole)), excerpt(whole)
 		outputs = append(outputs, out)
 	}
 }

@@ -65,6 +65,7 @@ func TestARunBelowItsFloorProvesTooLittle(t *testing.T) {
 		return CoverageOf(slices.Clone(cases), attempts)
 	}
 	first := cases[0].Kind
+	short := Floor{Fixed: []string{string(first)}, IsShort: true}
 	long, essential := Floor{Budget: 150 * time.Second}, Floor{Essential: []string{string(first), "kill"}}
 	for name, c := range map[string]struct {
 		floor    Floor
@@ -78,6 +79,9 @@ func TestARunBelowItsFloorProvesTooLittle(t *testing.T) {
 		"essential, missed":  {essential, after(60, intercept.Outcome{Kind: first}), "default,-" + string(first)},
 		"essential, untried": {essential, after(60), "never fired"},
 		"hit the next time":  {essential, after(0, intercept.Outcome{Kind: first}, intercept.Outcome{Kind: first, Hit: true}), ""},
+		"it proved nothing":  {essential, after(0, intercept.Outcome{Kind: first, Hit: true, IsMoot: true}), "never fired"},
+		"fixed, missed":      {short, after(60, intercept.Outcome{Kind: first}), "default,-" + string(first)},
+		"fixed, no time":     {short, after(60), ""},
 		"it does not apply":  {essential, after(0, intercept.Outcome{Kind: first, Inapplicable: true}), ""},
 	} {
 		if got := c.floor.Shortfall(c.coverage); !strings.Contains(got, c.says) || (got == "") != (c.says == "") {

@@ -88,18 +88,6 @@ func (p *Plan) Notes(r *runfile.Run) []string {
 	if len(untried) > 0 {
 		notes = append(notes, "not tried: "+strings.Join(untried, "; "))
 	}
-	if c.StartsAtLatest && r.Verdict != runfile.Fail {
-		notes = append(notes, "warning: with auto.offset.reset=latest, a restart or a rebalance before a partition's first "+
-			"commit skips records, as after partitions are added. That was not tried, since faults begin after the first commit")
-	}
-	const weak = "warning: without acks=all, outputs can be lost when a leader is replaced"
-	switch {
-	case !c.WeakAcks || r.Verdict == runfile.Fail:
-	case slices.Contains(c.BrokerFaults, weakAcksFault):
-		notes = append(notes, weak+", though this run has lost none")
-	default:
-		notes = append(notes, weak+". That was not tried: --brokers 3 --faults "+weakAcksFault+" does it")
-	}
 	return notes
 }
 

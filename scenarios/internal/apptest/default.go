@@ -109,7 +109,9 @@ func (p *Plan) addDefault(setup setups.Setup) {
 	}
 	essential, usual := p.namedFaults()
 	fixed := append(slices.Clone(usual), string(app.Outage))
-	p.floor = app.Floor{Essential: essential, Fixed: fixed, RankMax: intercept.UnusualRank}
+	// The leading cases have this one, if it applies. So only a run that has missed it there injects it by name.
+	demanded := append(slices.Clone(essential), string(intercept.ForgetOffsets))
+	p.floor = app.Floor{Essential: demanded, Fixed: fixed, RankMax: intercept.UnusualRank}
 	if p.isShort() {
 		p.floor.RankMax = intercept.LeadingRank
 	}
@@ -119,6 +121,8 @@ func (p *Plan) addDefault(setup setups.Setup) {
 		for range max(1, min(rounds, whole/budgetPerCutOff)) {
 			p.Faults = append(p.Faults, cutOff.only(when{traitsStep + ".weak_acks", "==", true}))
 		}
+	} else {
+		p.leftOut = append(p.leftOut, cutOff.Name)
 	}
 	leading := app.Choice{RankMax: intercept.LeadingRank, Budget: leadBudget}
 	p.Faults = append(p.Faults,

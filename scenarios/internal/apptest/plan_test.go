@@ -51,6 +51,30 @@ func TestTheDefaultPlanCutsALeaderOffFirstIfAcksAreWeak(t *testing.T) {
 	}
 }
 
+// The rule: a setting that is known to lose records is tried, or there is no pass, unless its fault is left out.
+func TestAPlanDemandsTheFaultsOfSettingsThatLoseRecords(t *testing.T) {
+	for _, c := range []struct {
+		brokers    int
+		faults     string
+		guardsAcks bool
+	}{
+		{1, "default", true}, {2, "default", true}, {1, "all", true}, {3, "default", false},
+		{1, "default,-cut-off-broker", false}, {1, "kill", false},
+	} {
+		p := planOf(t, c.brokers, "none")
+		if err := p.Select(strings.Split(c.faults, ","), fault.Setup{}); err != nil {
+			t.Fatal(err)
+		}
+		parsed(t, p)
+		if slices.ContainsFunc(p.guards(), func(g check) bool { return g.ID == "acks" }) != c.guardsAcks {
+			t.Errorf("%+v: the guards are %+v", c, p.guards())
+		}
+		if strings.HasPrefix(c.faults, "default") && !slices.Contains(p.floor.Essential, "offset-fetch-no-offset") {
+			t.Errorf("%+v: it demands only %v", c, p.floor.Essential)
+		}
+	}
+}
+
 func TestAFaultOfADependencyIsNamedWithItsBoundary(t *testing.T) {
 	const name = "postgres-deadlock-at-insert-paid"
 	if got, _ := parsed(t, planOf(t, 1, name)).Aspects[0].Steps[0].With["fault"].Eval(nil); got != name {
@@ -71,7 +95,7 @@ func TestAPassSaysWhatWasNotTried(t *testing.T) {
 	notes := strings.Join(planOf(t, 3, "default").Notes(r), "\n")
 	for _, want := range []string{
 		"the program: acks=1", "1 of 3 cases, 1 of 11 broker faults", "never fired: rebalance",
-		"not tried: kill (--explore); kill-broker,", "--faults cut-off-broker",
+		"not tried: kill (--explore); kill-broker,",
 	} {
 		if !strings.Contains(notes, want) {
 			t.Errorf("the notes lack %q:\n%s", want, notes)

@@ -82,7 +82,7 @@ type check struct {
 	Title  string    `yaml:"title"`
 	Metric string    `yaml:"metric"`
 	Op     string    `yaml:"op"`
-	Value  int       `yaml:"value"`
+	Value  any       `yaml:"value"`
 	Detail reference `yaml:"detail,omitempty"`
 	Timed  bool      `yaml:"timed,omitempty"`
 }
@@ -233,7 +233,7 @@ func (p *Plan) stepIDs() []string {
 
 // none is a check that a count is zero.
 func none(id, title, metric string, detail reference) check {
-	return check{ID: id, Title: title, Metric: metric, Op: "==", Detail: detail}
+	return check{ID: id, Title: title, Metric: metric, Op: "==", Value: 0, Detail: detail}
 }
 
 // guards leave a run inconclusive in which a fault that was asked for hit nothing. A case that the plan chose may miss.
@@ -249,7 +249,14 @@ func (p *Plan) guards() []check {
 	if p.ChoosesFaults() {
 		guards = append(guards, check{
 			ID: "fired", Title: "faults that hit, of which there must be some",
-			Metric: "verify.faults", Op: ">", Detail: "coverage.summary",
+			Metric: "verify.faults", Op: ">", Value: 0, Detail: "coverage.summary",
+		})
+	}
+	if slices.Contains(p.leftOut, weakAcksFault) {
+		guards = append(guards, check{
+			ID: "acks", Metric: "coverage.weak_acks", Op: "==", Value: false, Detail: "coverage.traits",
+			Title: "outputs without acks=all can be lost with a leader, which this cluster cannot try " +
+				"(set acks=all, or give --brokers 3 or --faults default,-" + weakAcksFault + ")",
 		})
 	}
 	if p.Explore && p.Budget == 0 {
@@ -266,7 +273,7 @@ var criteria = []check{
 	none("unexpected", "effects that must not be there", "verify.unexpected", ""),
 	none("gone", "consumers that left their group for good", "verify.gone", "verify.stall"),
 	{
-		ID: "stalled", Title: "inputs that were never finished", Metric: "verify.stalled", Op: "==",
+		ID: "stalled", Title: "inputs that were never finished", Metric: "verify.stalled", Op: "==", Value: 0,
 		Detail: "verify.stall", Timed: true,
 	},
 }

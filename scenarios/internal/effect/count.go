@@ -7,11 +7,13 @@ import (
 	"strings"
 )
 
+const stateTheFilter = "State the filter with --where, or switch it off for the test"
+
 // count compares the number of each input's outputs with what it wants.
 func (j *judge) count() {
 	var parts []string // reused
 	var firstMissing *Input
-	indistinct := 0
+	indistinct, optional := 0, 0
 	for i := range int32(len(j.Inputs)) {
 		in, outputs := &j.inputs[i], j.outputsOf(i)
 		switch {
@@ -22,6 +24,9 @@ func (j *judge) count() {
 			j.v.Waived[j.Inputs[i].Waiver]++
 		case in.want.Min == 0:
 			j.v.Filtered++
+			if in.want.Max != 0 && !j.parked[j.Inputs[i].ID] {
+				optional++
+			}
 		case in.isUnknown:
 			j.v.Unacknowledged++
 		}
@@ -68,6 +73,12 @@ func (j *judge) count() {
 	case indistinct > 0 && j.Expect != AtLeastOnce:
 		j.doubt("duplicates cannot be told from the several outputs of %s: name what tells one input's outputs apart, "+
 			"or their number", plural(indistinct, "input"))
+	case j.FilterVaries:
+		j.doubt("the program's filter does not depend on the input alone, so a loss cannot be told from it. %s",
+			stateTheFilter)
+	case optional > 0 && j.HandedBy != "":
+		j.doubt("%s sent %s had no output and cannot be sent again, so a loss cannot be told from the program's filter. %s",
+			plural(optional, "input"), j.HandedBy, stateTheFilter)
 	case j.Settled:
 		j.doubtShortfalls()
 	}

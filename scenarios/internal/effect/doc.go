@@ -12,7 +12,7 @@
 //	order.go      order per key
 //	trace.go      indexes of what the proxy saw
 //	exposure.go   which faults can have affected an input
-//	usual.go      outputs that every input has without a fault, which are no duplicates
+//	usual.go      inputs with fewer outputs than others have without a fault
 //	excuse.go     which of them excuse a duplicate
 //	rebalances.go what a rebalance had to do with a duplicate
 //	blame.go      which of them explains a violation

@@ -150,6 +150,8 @@ type Output struct {
 	// Part tells the outputs of one input apart, such as the number of an invoice's line. Without it they are counted.
 	Part string    `json:"part,omitempty"`
 	At   time.Time `json:"at,omitzero"` // when the runner read it
+	// Checksum is that of its value. It tells a second output from the same one again.
+	Checksum uint32 `json:"checksum,omitempty"`
 	// Text is the start of an output whose id is missing or unknown, for the message.
 	Text string `json:"text,omitempty"`
 	// Truncated marks a row of JSON that ends too soon, as a buffered writer leaves one when its process is killed.

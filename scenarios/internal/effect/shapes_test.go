@@ -24,7 +24,7 @@ func TestShapesOfProgramsAreJudged(t *testing.T) {
 		{"a dead letter beside the output", "in 1; out a 0 0; commit a 1", func(e *Evidence) {
 			e.Expect, e.Outputs[1].Target = ExactlyOnce, DeadLetter
 		}, "1 duplicated"},
-		{"the same, at least once", "in 1; out a 0 0 0; commit a 1", func(e *Evidence) {
+		{"the same, at least once", "in 2; out a 0 0 0 1; commit a 2", func(e *Evidence) {
 			e.Outputs[1].Target, e.Outputs[2].Target = DeadLetter, DeadLetter
 		}, "1 duplicate that at-least-once allows"},
 		{"a dead letter of an aborted input", "in 1; in 1 aborted; out a 0 1; commit a 2", func(e *Evidence) {

@@ -85,13 +85,42 @@ func TestARunThatIsCutShortTellsWhatIsCertain(t *testing.T) {
 	}
 }
 
-func TestAPassTellsOfExitsAndOfMostlyDeadLetters(t *testing.T) {
+func TestAPassTellsOfExits(t *testing.T) {
 	e := story(t, AtLeastOnce, "in 3; out a 0 1 2; commit a 3; exit a; exit a")
-	for o, warns := range []bool{false, true} {
-		e.Outputs[o].Target = DeadLetter
-		got := mustJudge(t, e).Summary()
-		if !strings.Contains(got, "exited by itself 2 times") || strings.Contains(got, "most inputs") != warns {
-			t.Errorf("with %d dead letters: %s", o+1, got)
+	if got := mustJudge(t, e).Summary(); !strings.Contains(got, "exited by itself 2 times") {
+		t.Error(got)
+	}
+}
+
+func TestNoPassIfTheProgramGivesUpMostInputsWithoutAFault(t *testing.T) {
+	const steps = "in 3; out a 0 1 2; commit a 3; rejection a; in 6; out a 3 4 5 6 7 8; commit a 9"
+	for letters, passes := range map[string]bool{"0": true, "01": true, "345678": true, "01345": false} {
+		e := story(t, AtLeastOnce, steps)
+		for o, out := range e.Outputs {
+			if strings.Contains(letters, out.ID) {
+				e.Outputs[o].Target = DeadLetter
+			}
+		}
+		if v := mustJudge(t, e); (v.Doubt == "") != passes || !passes && !strings.Contains(v.Doubt, "--sample") {
+			t.Errorf("with the dead letters %s: %s", letters, v.Summary())
+		}
+	}
+}
+
+func TestNoPassIfALossCannotBeToldFromTheFilter(t *testing.T) {
+	for _, c := range []struct {
+		want, handedBy string
+		varies, passes bool
+	}{
+		{"optional", "", false, true},
+		{"optional", "", true, false},
+		{"optional", "by HTTP", false, false},
+		{"none", "by HTTP", false, true},
+	} {
+		e := story(t, AtLeastOnce, "in 1 "+c.want+"; in 1; out a 1; commit a 2")
+		e.HandedBy, e.FilterVaries = c.handedBy, c.varies
+		if v := mustJudge(t, e); (v.Doubt == "") != c.passes || !c.passes && !strings.Contains(v.Doubt, "--where") {
+			t.Errorf("%+v: %s", c, v.Summary())
 		}
 	}
 }

@@ -3,6 +3,7 @@ package effect
 import (
 	"cmp"
 	"slices"
+	"time"
 )
 
 // DeadLetter is the Target of an output by which the program gave an input up. It stands for all that input's outputs.
@@ -62,7 +63,37 @@ func judgeTargets(e *Evidence) (*Verdict, error) {
 	letters.Complete, letters.Outputs, letters.Doubt = sum.Complete, 0, ""
 	sum.add(letters)
 	sum.Parked = count
+	// A lasting fault may rightly send most inputs there, so those before the first fault must agree.
+	if areMostParked(e.Inputs, parked, never) && areMostParked(e.Inputs, parked, e.firstInjection()) {
+		sum.Doubt = cmp.Or(sum.Doubt, "most inputs were dead-lettered, also without a fault, so little was tested. "+
+			"Give inputs that the program accepts, with --template or --sample")
+	}
 	return sum, nil
+}
+
+// areMostParked is about the inputs that were sent before a moment, and that want an output.
+func areMostParked(inputs []Input, parked map[string]bool, before time.Time) bool {
+	wanted, given := 0, 0
+	for i := range inputs {
+		if in := &inputs[i]; in.Want.Min > 0 && in.Outcome != Aborted && in.At.Before(before) {
+			wanted++
+			if parked[in.ID] {
+				given++
+			}
+		}
+	}
+	return 2*given > wanted
+}
+
+// firstInjection is when the first injected fault began, or never.
+func (e *Evidence) firstInjection() time.Time {
+	first := never
+	for _, f := range e.Faults {
+		if f.isInjected() {
+			first = earlier(first, f.Start)
+		}
+	}
+	return first
 }
 
 // judgeDeadLetters allows each input one dead letter, and none from an aborted transaction. Under ExactlyOnce an input

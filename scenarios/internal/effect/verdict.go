@@ -288,7 +288,7 @@ func (v *Verdict) newSummary() string {
 		if v.evidence != nil && v.evidence.Omissions != "" {
 			summary = v.evidence.Omissions + ". Under the other faults, " + summary
 		}
-		return summary + v.warnings()
+		return summary + v.ownExits()
 	}
 	var parts []string
 	for rest := v.Violations; len(rest) > 0; {
@@ -309,18 +309,15 @@ func (v *Verdict) newSummary() string {
 // OwnExit is the Kind of the Fault that stands for a copy which has exited by itself.
 const OwnExit = "exit"
 
-// warnings tell of what breaks no expectation, and is hardly what the program is meant to do.
-func (v *Verdict) warnings() (clauses string) {
+// ownExits tells of what breaks no expectation, and may not be what the program is meant to do.
+func (v *Verdict) ownExits() string {
 	if v.evidence == nil {
 		return ""
 	}
 	if exits := xslices.Count(v.evidence.Faults, func(f Fault) bool { return f.Kind == OwnExit }); exits > 0 {
-		clauses += fmt.Sprintf("; the program exited by itself %s, and was restarted", plural(exits, "time"))
+		return fmt.Sprintf("; the program exited by itself %s, and was restarted", plural(exits, "time"))
 	}
-	if 2*v.Parked > v.Inputs-v.Aborted-v.Filtered {
-		clauses += "; warning: most inputs were dead-lettered, so little was tested: see whether the program accepts them"
-	}
-	return clauses
+	return ""
 }
 
 // passSummary accounts for the inputs that rightly have no output: fewer outputs than inputs would read as a loss.
@@ -355,9 +352,6 @@ func (v *Verdict) passSummary() string {
 	if v.unexplained > 0 {
 		summary += fmt.Sprintf("; no fault explains %d of them, so if an input has several outputs, %s",
 			v.unexplained, nameTheOutputs)
-	}
-	if v.judge != nil && v.judge.FilterVaries {
-		summary += "; the filter does not depend on the input alone, so a loss cannot be told from it"
 	}
 	switch {
 	case v.Truncated == 1:

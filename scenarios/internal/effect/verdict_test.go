@@ -165,7 +165,7 @@ func TestStories(t *testing.T) {
 			"in 1; fetch a 0 0; out a 0; produce-error a; out a 0; commit a 1; running", "duplicated 0 produce-error@3"},
 		{"without a proxy", exact, "in 1; outage -; out a 0; crash a; out a 0; outage -", "duplicated 0 ~crash@3"},
 
-		{"a replay is in order", least, "ordered; in 3; out a 0 1 0 1 2; commit a 3", ""},
+		{"a replay is in order", least, "ordered; in 3; out a 0 1; crash a; out a 0 1 2; commit a 3", ""},
 		{"order is not asked for", least, "in 2; out a 1 0; commit a 2", ""},
 		{"a retry that reorders", least,
 			"ordered; in 3; fetch a 0 2; produce-error a; out a 2 0 1; running",
@@ -208,7 +208,7 @@ func TestAProgramInStagesIsExcusedAfterTheInputsCommit(t *testing.T) {
 }
 
 func TestOutputsOfOneKeyInTwoPartitionsHaveNoOrder(t *testing.T) {
-	e := story(t, AtLeastOnce, "ordered; in 2; out a 1 0 0; commit a 2")
+	e := story(t, AtLeastOnce, "ordered; in 2; crash a; out a 1 0 0; commit a 2")
 	e.Outputs[2].Partition = 1
 	if v := mustJudge(t, e); len(v.Violations) > 0 || !strings.Contains(v.Doubt, "several partitions") {
 		t.Errorf("got %s", v.Summary())

@@ -79,13 +79,17 @@ type Outcome struct {
 	// Inapplicable: it did not hit because the program does no such thing, as with transactions that it does not use.
 	Inapplicable bool
 	// Partial: what provokes the moment struck, such as a restart, but the moment did not come. Hit is true.
-	Partial   bool
+	Partial bool
+	// IsMoot: it struck, but the program was not put to the test that the fault is for. Hit is true.
+	IsMoot    bool
 	Copy      string
 	At, Until time.Time // when it struck, and when it was over
 	// Detail is a sentence: what it hit, or why it hit nothing.
 	Detail string
 	// Spans are the records of the produce request, as in Produced, or the input that was at stake.
 	Spans []Span
+	// Skipped are the records that a copy has gone past without fetching them, after ForgetOffsets.
+	Skipped []Span
 	// Class is that of the row.
 	Class effect.Class
 	// Records are those of the produce requests that it refused or dropped, at most recordsMax.
@@ -93,6 +97,9 @@ type Outcome struct {
 	// Ending is zero unless the row Lasts.
 	Ending
 }
+
+// HasFired reports that the fault counts as tried.
+func (o Outcome) HasFired() bool { return o.Hit && !o.IsMoot }
 
 // Record is a record of a produce request.
 type Record struct {

@@ -2,33 +2,52 @@ package intercept
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/ister-mq/ister/internal/leaf/sleep"
 	"github.com/ister-mq/ister/scenarios/internal/effect"
 )
 
-// ForgetOffsets shows the auto.offset.reset of a client that lists both ends of a partition, as kafka-go and sarama do.
-// At the start of a test both ends are the same, so its first fetch tells nothing.
+// ForgetOffsets puts a consumer's auto.offset.reset to the test, as a restart before a partition's first commit does.
+// At the start of a test both ends of a partition are the same, so the setting shows no effect there.
 const ForgetOffsets Kind = "offset-fetch-no-offset"
 
+// pileUpFor is how long inputs pile up for a copy that is about to find no offsets. Its heartbeats may wait meanwhile,
+// so this is well below the shortest session timeout.
+const pileUpFor = 1500 * time.Millisecond
+
 var resets = []Row{{
-	Kind: ForgetOffsets, Doc: "after an expulsion, OffsetFetch finds no offsets, and SIGKILL comes at the next fetch",
+	Kind: ForgetOffsets, Doc: "after an expulsion, OffsetFetch finds no offsets; SIGKILL unless the copy skips to the end",
 	API: kmsg.OffsetFetch.Name(), Moment: After, Action: Kill, Effect: true, Class: effect.Crash,
 	rank: 6, cost: 3 * rebalanceCost, awaits: awaitsDelivery, run: (*injection).forgetOffsets,
-	need: need{"the program is in no group, or its requests show where it begins without an offset", hidesReset, hasInput},
+	need: need{"the program commits no offsets, or never asks for the end of a partition", mayStartAtLatest, hasInput},
 }}
 
-func hidesReset(e *Endpoint) bool {
+// mayStartAtLatest is also true of a client that lists both ends of a partition, as kafka-go and sarama do.
+func mayStartAtLatest(e *Endpoint) bool {
 	t := e.proxy.traits
-	return t.asksLatest && t.asksEarliest && needGroup.seen(e) && needCommit.seen(e)
+	return needCommit.seen(e) && (t.StartsAtLatest() || t.asksLatest && needGroup.seen(e))
 }
 
-// forgetOffsets lets a copy choose its position as if its partitions had no commit yet. It dies before it can fetch or
-// commit from there, so that neither choice costs or repeats a record.
+// forgetOffsets lets a copy choose its position as if its partitions had no commit yet. If it chooses the end, it goes
+// on from there, and the verdict shows what that costs. From the start it would repeat what a partition without a
+// commit cannot have, so it dies before it can fetch or commit from there.
 func (in *injection) forgetOffsets(ctx context.Context) error {
+	p := in.proxy
+	if !read(p, func() bool { return p.anyCopy(needGroup.seen) }) {
+		in.miss("the program begins at the latest offset, and is in no group from which it could be expelled")
+		return nil
+	}
+	err := in.hideOffsets(ctx)
+	in.outcome.IsMoot = in.outcome.Hit && len(in.outcome.Skipped) == 0 && p.Traits().StartsAtLatest()
+	return err
+}
+
+func (in *injection) hideOffsets(ctx context.Context) error {
 	p := in.proxy
 	// Guarded by proxy.mu.
 	var (
@@ -72,6 +91,7 @@ func (in *injection) forgetOffsets(ctx context.Context) error {
 		p.update(func() { dropOffsets(c.response.(*kmsg.OffsetFetchResponse), 0) })
 		return decision{edited: true}
 	}
+	_ = sleep.For(ctx, pileUpFor) // Inject reports the end of ctx.
 	c.decide(forget(c))
 	defer offsets.decideAll(forget)() // A client may ask for each partition by itself.
 
@@ -86,8 +106,31 @@ func (in *injection) forgetOffsets(ctx context.Context) error {
 		where = read(p, func() beginning { return beginningIn(c.exchange, ends) })
 	}
 	p.update(func() { p.traits.beganAtEnd = p.traits.beganAtEnd || where == atEnd })
-	in.hit(e, expulsion.Spans, "%s found no committed offset, began %s, and was killed", e.name, where)
-	return in.kill(ctx, e)
+	delivered := read(p, func() map[Partition]int64 { return maps.Clone(p.delivered) }) // It grows once the copy goes on.
+	skipped := func() []Span { return skippedBy(e, delivered, ends) }
+	if where != atEnd || len(read(p, skipped)) == 0 {
+		in.hit(e, expulsion.Spans, "%s found no committed offset, began %s, and was killed", e.name, where)
+		return in.kill(ctx, e)
+	}
+	positions.close()
+	// Each leader tells the ends of its own partitions, and some of them may be still to come.
+	p.awaitFor(living, unseenFor, func() bool {
+		return !slices.ContainsFunc(e.assigned(), func(at Partition) bool { return ends[at] <= 0 })
+	})
+	spans := read(p, skipped)
+	in.hit(e, spans, "%s found no committed offset, began at the end, and skipped %s", e.name, describeSpans(spans))
+	in.outcome.Skipped = spans
+	return nil
+}
+
+// skippedBy returns the records of a copy's partitions between what was delivered and the ends. It runs under proxy.mu.
+func skippedBy(e *Endpoint, delivered, ends map[Partition]int64) (skipped []Span) {
+	for _, at := range e.assigned() {
+		if from := delivered[at]; from < ends[at] {
+			skipped = append(skipped, Span{Partition: at, From: from, To: ends[at]})
+		}
+	}
+	return skipped
 }
 
 // beginning is where a consumer begins without a committed offset.

@@ -169,14 +169,22 @@ func TestWithoutACoordinatorOnlyTheGroupIsOutOfReach(t *testing.T) {
 	}
 }
 
-func TestWhereAConsumerBeginsIsSeenThoughItListsBothEnds(t *testing.T) {
+func TestAConsumerWithoutOffsetsLosesRecordsOnlyIfItBeginsAtTheEnd(t *testing.T) {
 	t.Parallel()
 	listsBoth := func(ctx context.Context, c *kgo.Client, inputs []*kgo.Record) error {
 		_, _ = kadm.NewClient(c).ListStartOffsets(ctx, "in") // The work does not depend on it.
 		return listsOffsets(ctx, c, inputs)
 	}
-	starts := map[string]kgo.Offset{"earliest": kgo.NewOffset().AtStart(), "latest": kgo.NewOffset().AtEnd()}
-	for name, start := range starts {
+	for name, c := range map[string]struct{ isLatest, listsBoth bool }{
+		"earliest": {false, true}, "latest": {true, true}, "latest, and lists only the end": {true, false},
+	} {
+		start, work := kgo.NewOffset().AtStart(), listsOffsets
+		if c.isLatest {
+			start = kgo.NewOffset().AtEnd()
+		}
+		if c.listsBoth {
+			work = listsBoth
+		}
 		t.Run(name, func(t *testing.T) {
 			r := newRig(t)
 			var offsets kadm.Offsets // With them, the start skips nothing.
@@ -185,13 +193,15 @@ func TestWhereAConsumerBeginsIsSeenThoughItListsBothEnds(t *testing.T) {
 			}
 			r.must(kadm.NewClient(r.direct()).CommitAllOffsets(r.ctx, "g", offsets))
 			stop := r.feed()
-			r.start(listsBoth, always(kgo.ConsumeStartOffset(start)))
+			r.start(work, always(kgo.ConsumeStartOffset(start)))
 			if !slices.ContainsFunc(r.proxy.Cases(), func(c Case) bool { return c.Kind == ForgetOffsets }) {
 				t.Errorf("%s is no case", ForgetOffsets)
 			}
 			o := r.hit(ForgetOffsets)
+			r.feedPast(o.Skipped)
 			r.awaitRecovery()
-			if lost, _ := r.tally(stop); lost != 0 || r.proxy.Traits().StartsAtLatest() != (name == "latest") {
+			lost, _ := r.tally(stop)
+			if !o.HasFired() || (lost > 0) != c.isLatest || r.proxy.Traits().StartsAtLatest() != c.isLatest {
 				t.Errorf("%d lost, and the traits are %q, after %+v", lost, r.proxy.Traits(), o)
 			}
 		})

@@ -185,7 +185,7 @@ func verifyOutputsOf(result *app.Result, cutShort string) appVerifyOutputs {
 		switch why := fmt.Sprintf("%s: %s", attempt.Kind, attempt.Detail); {
 		case attempt.Inapplicable:
 			out.Inapplicable, inapplicable = out.Inapplicable+1, cmp.Or(inapplicable, why)
-		case !attempt.Hit:
+		case !attempt.HasFired():
 			out.Missed, out.Miss = out.Missed+1, cmp.Or(out.Miss, why)
 		}
 	}

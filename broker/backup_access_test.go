@@ -145,7 +145,7 @@ func TestARestoreGivesExactlyTheRightsThatWereThere(t *testing.T) {
 	}
 }
 
-func TestACLsThatAnOlderBackupLeavesInDoubtAreNamed(t *testing.T) {
+func TestACLsThatAnOlderBackupLeavesInDoubtAreNamedAndGrantNothing(t *testing.T) {
 	t.Parallel()
 	rule := func(effect, resource string) backup.Rule {
 		return backup.Rule{Effect: effect, Principal: "User:app", Action: "read", Resource: resource}
@@ -170,7 +170,8 @@ func TestACLsThatAnOlderBackupLeavesInDoubtAreNamed(t *testing.T) {
 		}
 	}
 	got := c.rights()
-	if len(got) != len(m.Access.Rules) || !slices.Contains(got, "prefixed allow User:app read group:pay*") ||
+	if len(got) != len(m.Access.Rules)-1 || slices.Contains(got, "prefixed allow User:app read group:pay*") ||
+		!slices.Contains(got, "prefixed deny User:app read group:x*") ||
 		!slices.Contains(got, "literal allow User:app read group:here*") {
 		t.Errorf("the cluster has %q", got)
 	}

@@ -57,7 +57,7 @@ type AccessRestored struct {
 	Quotas int `json:"quotas"`
 	// Kept are users of the backup that the cluster has already. They were left alone.
 	Kept []string `json:"kept_users,omitempty"`
-	// Ambiguous are ACLs that allow and came back for a prefix, although the backup does not say whether their name was
+	// Ambiguous are ACLs that allow and were left out, because the backup does not say whether their name was
 	// a prefix or a literal name that ends in a star.
 	Ambiguous []Rule `json:"ambiguous_acls,omitempty"`
 }

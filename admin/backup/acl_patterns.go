@@ -97,8 +97,8 @@ func (c *cluster) markLiterals(ctx context.Context, a *Access) error {
 }
 
 // settlePatterns chooses the pattern types for a backup that did not record them. An ACL that this cluster already has
-// for the literal name is taken as literal. The other ACLs are nearly always prefixes, and stay prefixes. The allow
-// ACLs among them are returned as ambiguous, so that a person checks them.
+// for the literal name is taken as literal. The other deny ACLs become prefixes, which deny no less. The other allow
+// ACLs could grant more as prefixes, so they are left out and returned as ambiguous, for a person to add.
 func (c *cluster) settlePatterns(ctx context.Context, a *Access) (settled *Access, ambiguous []Rule, _ error) {
 	if a.PatternsKnown || !slices.ContainsFunc(a.Rules, Rule.readsAsPrefix) {
 		return a, nil, nil
@@ -107,14 +107,15 @@ func (c *cluster) settlePatterns(ctx context.Context, a *Access) (settled *Acces
 	if err != nil {
 		return nil, nil, err
 	}
-	settled = &Access{Users: a.Users, Quotas: a.Quotas, Rules: slices.Clone(a.Rules)}
-	for i, r := range settled.Rules {
-		if !r.readsAsPrefix() || !r.allows() {
-			continue
-		}
-		if at := slices.Index(literals, r); at >= 0 {
-			settled.Rules[i], literals = r.asLiteral(), slices.Delete(literals, at, at+1)
-		} else {
+	settled = &Access{Users: a.Users, Quotas: a.Quotas}
+	for _, r := range a.Rules {
+		switch at := slices.Index(literals, r); {
+		case !r.readsAsPrefix() || !r.allows():
+			settled.Rules = append(settled.Rules, r)
+		case at >= 0:
+			settled.Rules = append(settled.Rules, r.asLiteral())
+			literals = slices.Delete(literals, at, at+1)
+		default:
 			ambiguous = append(ambiguous, r)
 		}
 	}

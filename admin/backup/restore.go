@@ -31,7 +31,7 @@ type What struct {
 	// another topic.
 	SetAside bool
 	DryRun   bool
-	// WithoutSchemas leaves the schema registry as it is.
+	// WithoutSchemas brings no schemas back. The ids in the records are still reserved.
 	WithoutSchemas bool
 }
 

@@ -125,23 +125,23 @@ func (c *call) warnOfLacks(m *backup.Manifest) {
 	}
 }
 
-// warnOfAmbiguousACLs names each ACL that may grant more than it did when the backup was made.
+// warnOfAmbiguousACLs names each ACL that was left out because it might grant more than it did before.
 func (c *call) warnOfAmbiguousACLs(m *backup.Manifest, restored *backup.AccessRestored) {
 	if restored == nil || len(restored.Ambiguous) == 0 {
 		return
 	}
 	_, _ = fmt.Fprintf(c.stderr, "Warning: Backup %s is of an older release, and does not say whether a name that ends "+
-		"in * is a prefix or a literal name. These ACLs are restored for the prefix. Only Kafka's tools make the other "+
-		"kind; remove any that was one: [BACKUP_ACL_AMBIGUOUS]\n", m.ID)
+		"in * is a prefix or a literal name, which only Kafka's tools make. These ACLs are not restored; add those that "+
+		"were for a prefix: [BACKUP_ACL_AMBIGUOUS]\n", m.ID)
 	for _, r := range restored.Ambiguous {
-		words := []string{r.Effect, r.Principal, r.Action, r.Resource}
+		words := []string{r.Principal, r.Action, r.Resource}
 		if r.Host != "" {
 			words = append(words, "--from", r.Host)
 		}
 		for i, word := range words {
 			words[i] = "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
 		}
-		_, _ = fmt.Fprintf(c.stderr, "  ister admin acls remove %s\n", strings.Join(words, " "))
+		_, _ = fmt.Fprintf(c.stderr, "  ister admin acls allow %s\n", strings.Join(words, " "))
 	}
 }
 
@@ -374,7 +374,7 @@ works after the topics are back.`,
 	backupFlag(c, &id)
 	c.Flags().BoolVar(&what.Access, "access", false, "bring users, ACLs and quotas back, too")
 	c.Flags().BoolVar(&what.WithoutSchemas, "without-schemas", false,
-		"leave the schema registry as it is, although records may then name ids that it lacks or has for other schemas")
+		"bring no schemas back, although records may then name ids that it lacks or has for other schemas")
 	c.Flags().BoolVar(&what.SetAside, "set-aside", false,
 		"replace a topic that applications have created and written to; its records are kept in another topic")
 	c.Flags().StringVar(&what.As, "as", "", "another name for the one --topic, so that it comes back beside the live one")

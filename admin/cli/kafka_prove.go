@@ -20,7 +20,6 @@ import (
 	"github.com/ister-mq/ister/internal/feature/runfile"
 	"github.com/ister-mq/ister/internal/leaf/atomicfile"
 	"github.com/ister-mq/ister/internal/leaf/flagname"
-	"github.com/ister-mq/ister/internal/leaf/obligation"
 	"github.com/ister-mq/ister/internal/leaf/platform"
 	"github.com/ister-mq/ister/internal/leaf/sleep"
 	"github.com/ister-mq/ister/internal/leaf/userinput"
@@ -194,8 +193,8 @@ func (p *proof) End(ctx context.Context) kafkaops.Proof {
 }
 
 // widen gives the result of this call's proof the verdict of the whole operation.
-func (r *proofResult) widen(proofs obligation.Ledger) {
-	whole := runfile.Verdict(proofs.Verdict())
+func (r *proofResult) widen(proofs runfile.Findings) {
+	whole := proofs.Verdict()
 	if whole == runfile.Pass || whole == r.Verdict && !r.holdsAsPart {
 		return
 	}

@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/ister-mq/ister/internal/feature/runfile"
-	"github.com/ister-mq/ister/internal/leaf/obligation"
 	"github.com/ister-mq/ister/internal/leaf/platform"
 	"github.com/ister-mq/ister/internal/leaf/sleep"
 )
@@ -28,42 +27,42 @@ func ProofOf(record *runfile.Run) Proof {
 	if record.Verdict == runfile.Running {
 		return Proof{Verdict: runfile.Running, Directory: record.Directory}
 	}
-	whole, part := slices.Clone(record.Obligations), slices.Clone(record.Obligations)
-	// A part that is stopped leaves its moves to the next one.
-	part = slices.DeleteFunc(part, func(o obligation.Obligation) bool { return o.Kind == obligation.Change })
-	for _, check := range slices.Concat(record.Criteria, record.Guards) {
-		noteCheck(&whole, check, record.Verdict)
-		if !check.Guard || !slices.Contains(activityGuards, check.ID) {
-			noteCheck(&part, check, record.Verdict)
+	var whole, part runfile.Findings
+	for _, o := range record.Obligations {
+		whole.Add(o.Severity(), o.About, o.Why)
+		if o.Kind != runfile.KindChange { // A part that is stopped leaves its moves to the next one.
+			part.Add(o.Severity(), o.About, o.Why)
 		}
 	}
-	if string(whole.Verdict()) != string(record.Verdict) { // Neither its obligations nor its checks explain it.
-		why := "it has ended as " + string(record.Verdict)
-		for _, l := range []*obligation.Ledger{&whole, &part} {
-			if record.Verdict == runfile.Fail {
-				l.Fail(obligation.Step, "its run", why)
-			} else {
-				l.Incur(obligation.Step, "its run", why)
-			}
+	for _, check := range slices.Concat(record.Criteria, record.Guards) {
+		severity, why := check.Severity(), check.Observed
+		if check.Status != runfile.CheckFail {
+			why = string(check.Status)
+		}
+		severity = min(severity, severityOf(record.Verdict))
+		whole.Add(severity, runfile.About{Subject: check.Title}, why)
+		if !check.Guard || !slices.Contains(activityGuards, check.ID) {
+			part.Add(severity, runfile.About{Subject: check.Title}, why)
+		}
+	}
+	if whole.Verdict() != record.Verdict { // What the record has of its findings does not explain it.
+		for _, findings := range []*runfile.Findings{&whole, &part} {
+			why := "it has ended as " + string(record.Verdict)
+			findings.Add(severityOf(record.Verdict), runfile.About{Subject: "its run"}, why)
 		}
 	}
 	return Proof{
-		Verdict: runfile.Verdict(whole.Verdict()), Directory: record.Directory, Why: whole.Reason(),
-		hasReadBack: part.Verdict() == obligation.Pass,
+		Verdict: whole.Verdict(), Directory: record.Directory, Why: whole.Reason(),
+		hasReadBack: part.Verdict() == runfile.Pass,
 	}
 }
 
-func noteCheck(l *obligation.Ledger, check runfile.Check, ofRun runfile.Verdict) {
-	switch {
-	case check.Status == runfile.CheckPass:
-		l.Discharge(obligation.Check, check.Title)
-	case check.Status == runfile.CheckFail && !check.Guard && ofRun == runfile.Fail:
-		l.Fail(obligation.Check, check.Title, check.Observed)
-	case check.Status == runfile.CheckFail:
-		l.Incur(obligation.Check, check.Title, check.Observed)
-	default:
-		l.Incur(obligation.Check, check.Title, string(check.Status))
+// severityOf weighs a verdict that may not count as a pass. Only a FAIL shows a violation.
+func severityOf(verdict runfile.Verdict) runfile.Severity {
+	if verdict == runfile.Fail {
+		return runfile.Violated
 	}
+	return runfile.Unproven
 }
 
 // HoldsAsPart reports a proof that has found nothing wrong in the time that it watched, and has no doubt about it.
@@ -167,28 +166,26 @@ func (r *run) continueParts() (since string) {
 	return passed.Directory
 }
 
-// obligations has one for each proof that bears on this call's goal.
-func (r *run) obligations() (l obligation.Ledger) {
+// proofFindings has one for each proof that bears on this call's goal.
+func (r *run) proofFindings() (l runfile.Findings) {
 	for _, p := range r.state.Unproven {
 		if r.isBoundBy(p) {
 			p.note(&l)
 		}
 	}
 	if r.proof != nil && !r.isReached && r.proof.HoldsAsPart() {
-		l.Incur(obligation.Step, "the rest of the operation", "no loss was found so far; repeat the command")
+		l.Add(runfile.Unproven, runfile.About{Subject: "the rest of the operation"},
+			"no loss was found so far; repeat the command")
 	} else if r.proof != nil {
 		r.proof.note(&l)
 	}
 	return l
 }
 
-func (p Proof) note(l *obligation.Ledger) {
-	switch subject := "the proof of " + p.Caller; p.Verdict {
-	case runfile.Pass:
-		l.Discharge(obligation.Records, subject)
-	case runfile.Fail:
-		l.Fail(obligation.Records, subject, p.Why)
-	default:
-		l.Incur(obligation.Records, subject, p.Why)
+func (p Proof) note(l *runfile.Findings) {
+	severity := severityOf(p.Verdict)
+	if p.Verdict == runfile.Pass {
+		severity = runfile.Held
 	}
+	l.Add(severity, runfile.About{Subject: "the proof of " + p.Caller}, p.Why)
 }

@@ -19,7 +19,6 @@ import (
 	"github.com/ister-mq/ister/admin/client"
 	"github.com/ister-mq/ister/broker/planner"
 	"github.com/ister-mq/ister/internal/feature/runfile"
-	"github.com/ister-mq/ister/internal/leaf/obligation"
 	"github.com/ister-mq/ister/internal/leaf/platform"
 	"github.com/ister-mq/ister/internal/leaf/sleep"
 )
@@ -221,7 +220,7 @@ func TestAProofCoversItsOperation(t *testing.T) {
 
 // isConcluded reports a call whose proof has passed the whole operation, though an interrupt has come after that.
 func isConcluded(result *Result) bool {
-	return result != nil && result.Proofs.Verdict() == obligation.Pass
+	return result != nil && result.Proofs.Verdict() == runfile.Pass
 }
 
 // judge says what is wrong with the end of a call, or "".
@@ -255,7 +254,7 @@ func TestCancelEndsAProofThatWouldBeContinued(t *testing.T) {
 		result, _, err := o.call(0, "interrupted", 10*time.Second)
 		status := must(tr.cluster.Status(tr.t.Context()))
 		isToBeContinued := status.Passed != nil && len(status.Unproven) == 0
-		if err == nil || result.Proofs.Verdict() != obligation.Inconclusive || !isToBeContinued {
+		if err == nil || result.Proofs.Verdict() != runfile.Inconclusive || !isToBeContinued {
 			tr.t.Fatalf("got %v, %v and %+v", err, result.Proofs, status)
 		}
 		tr.cancel()

@@ -12,7 +12,7 @@ import (
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/client"
-	"github.com/ister-mq/ister/internal/leaf/obligation"
+	"github.com/ister-mq/ister/internal/feature/runfile"
 	"github.com/ister-mq/ister/internal/leaf/sleep"
 	"github.com/ister-mq/ister/internal/leaf/xslices"
 )
@@ -83,8 +83,8 @@ type Result struct {
 	*Removal
 	// Findings are about the run, such as configs that could not be put back.
 	Findings []Finding `json:"findings"`
-	// Proofs has an obligation for the proof of each call that bears on the goal. Its verdict is that of the operation.
-	Proofs obligation.Ledger `json:"-"`
+	// Proofs has a finding for the proof of each call that bears on the goal. Its verdict is that of the operation.
+	Proofs runfile.Findings `json:"-"`
 }
 
 // CheckRevision refuses a new operation whose plan has another placement revision than the one seen, unless that is 0.
@@ -194,7 +194,7 @@ func (c *Cluster) Run(ctx context.Context, goal Goal, options Options) (*Result,
 		err = r.conclude(ctx, result)
 	}
 	err = r.withVerdict(ctx, err)
-	result.Moved, result.Findings, result.Proofs = r.state.Done, r.found, r.obligations()
+	result.Moved, result.Findings, result.Proofs = r.state.Done, r.found, r.proofFindings()
 	return result, err
 }
 

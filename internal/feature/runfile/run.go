@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/ister-mq/ister/internal/leaf/atomicfile"
-	"github.com/ister-mq/ister/internal/leaf/obligation"
 )
 
 // SchemaVersion of run.json; readers refuse newer ones.
@@ -182,8 +181,8 @@ type Run struct {
 	Notes []string `json:"notes,omitempty"`
 	// LongestGap is of all that the runner has sent. It is nil if that is nothing.
 	LongestGap *Gap `json:"longest_gap,omitempty"`
-	// Obligations are what the steps have left the run to show, beside its checks, and how each has come out.
-	Obligations obligation.Ledger `json:"obligations,omitempty"`
+	// Obligations have the worst finding about each part of the run, beside its checks.
+	Obligations []Obligation `json:"obligations,omitempty"`
 	// What the evidence shows, once the run has ended. Both lists are bounded, and the counts say what they leave out.
 	Programs          []Program   `json:"programs,omitempty"`
 	Timeline          []Incident  `json:"timeline,omitempty"`
@@ -221,29 +220,6 @@ func (r *Run) Passed() (passed, judged int) {
 		}
 	}
 	return passed, len(r.Criteria)
-}
-
-// Judge derives the verdict of what ran to its end, from the checks and from
-// whether a step failed. A criterion that failed outranks all: a violation that
-// was seen is one whatever else went wrong.
-func (r *Run) Judge(stepFailed bool) Verdict {
-	for _, c := range r.Criteria {
-		if c.Status == CheckFail {
-			return Fail
-		}
-	}
-	if stepFailed {
-		return StepError
-	}
-	for _, g := range append(append([]Check(nil), r.Guards...), r.Criteria...) {
-		if g.Status != CheckPass {
-			return Inconclusive
-		}
-	}
-	if len(r.Criteria) == 0 {
-		return Inconclusive
-	}
-	return Pass
 }
 
 // RunFile is the name of the record in a run's directory.

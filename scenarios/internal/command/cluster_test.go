@@ -46,7 +46,7 @@ var ailments = []ailment{
 	{name: "a slow change", want: runfile.Pass, busyFor: 3},
 	{name: "a freeze", want: runfile.Fail, says: "b2 stopped answering", freezes: true},
 	{name: "a cancel", want: runfile.Inconclusive, says: "was cancelled", busyFor: 1, endsAs: adminv1.Operation_CANCELLED},
-	{name: "a failed change", want: runfile.Pass, says: "has failed", busyFor: 1, endsAs: adminv1.Operation_FAILED},
+	{name: "a failed change", want: runfile.Inconclusive, says: "has failed", busyFor: 1, endsAs: adminv1.Operation_FAILED},
 	{name: "a fork", want: runfile.Fail, says: "b2 differs", digests: &adminv1.MetadataCheck{Differing: []int32{2}}},
 	{name: "a healing", want: runfile.Fail, says: "b2 had forked", digests: &adminv1.MetadataCheck{Healed: []int32{2}}},
 	{name: "an old fork", want: runfile.Fail, says: "b2 has logged", logs: `msg="metadata differed from that of"`},

@@ -2,23 +2,44 @@ package command
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/ister-mq/ister/internal/feature/runfile"
 	"github.com/ister-mq/ister/scenarios/internal/fakecluster"
+	"github.com/ister-mq/ister/setups"
 )
 
-// expectNote holds a run to a pass that has a note with some words, or has none.
-func expectNote(t *testing.T, r *runfile.Run, words string, isWanted bool) {
+// expectFinding holds a run to a verdict with a finding that has some words, or else to a pass without them.
+func expectFinding(t *testing.T, r *runfile.Run, want runfile.Verdict, words string) {
 	t.Helper()
-	if r.Verdict != runfile.Pass || strings.Contains(fmt.Sprint(r.Notes), words) != isWanted {
-		t.Errorf("%s, want a pass, and a note with %q: %t: %v %q", r.Verdict, words, isWanted, r.Failures, r.Notes)
+	told := fmt.Sprint(r.Failures, r.Notes)
+	if r.Verdict != want || strings.Contains(told, words) == (want == runfile.Pass) {
+		t.Errorf("%s, want %s, and %q only if that is no pass: %s", r.Verdict, want, words, told)
 	}
 }
 
-func TestADisturbanceHasANoteExactlyIfItMetNoSend(t *testing.T) {
+// adviceIn finds the step that a finding shows, by which a file says that it means what was found.
+var adviceIn = regexp.MustCompile(`\{(load\.during|load\.stop|cluster\.status): \{[^}]*\}, [^}]*\}`)
+
+// withAdvice runs a file whose steps end at $, and then again with the steps that its findings show, which has to pass.
+func withAdvice(t *testing.T, setup setups.Setup, text string) *runfile.Run {
+	t.Helper()
+	r := ranUnlinted(t, setup, strings.Replace(text, ", $]", "]", 1))
+	if r.Verdict == runfile.Pass {
+		return r
+	}
+	advice := strings.Join(adviceIn.FindAllString(fmt.Sprint(r.Failures), -1), ", ")
+	meant := ranUnlinted(t, setup, strings.Replace(text, "$]", advice+"]", 1))
+	if meant.Verdict != runfile.Pass || len(meant.Notes) == 0 {
+		t.Errorf("with %s: %s, want a pass with a note: %v %q", advice, meant.Verdict, meant.Failures, meant.Notes)
+	}
+	return r
+}
+
+func TestADisturbanceThatMetNoSendPassesOnlyIfTheFileSaysSo(t *testing.T) {
 	t.Parallel()
 	start, wait := sideBySide(t)
 	defer wait()
@@ -35,8 +56,12 @@ func TestADisturbanceHasANoteExactlyIfItMetNoSend(t *testing.T) {
 		} {
 			steps = fmt.Sprintf(steps, "{id: it, "+disturbance+"}")
 			start(steps, func(t *testing.T) {
-				r := ranUnlinted(t, &hindered{}, oneTopic+"load: false\nsteps: ["+steps+"]")
-				expectNote(t, r, "no send was in flight", !isMet)
+				r := withAdvice(t, &hindered{}, oneTopic+"load: false\nsteps: ["+steps+", $]")
+				want := runfile.Inconclusive
+				if isMet {
+					want = runfile.Pass
+				}
+				expectFinding(t, r, want, "no send was in flight")
 				it := r.Steps[slices.IndexFunc(r.Steps, func(s runfile.Step) bool { return s.ID == "it" })]
 				if it.PartitionsMet == nil || (*it.PartitionsMet > 0) != isMet || r.LongestGap == nil {
 					t.Errorf("the step is %+v, and the longest gap %v", it, r.LongestGap)
@@ -50,7 +75,7 @@ func TestADisturbanceHasANoteExactlyIfItMetNoSend(t *testing.T) {
 	}
 }
 
-func TestWhatTheLoadDidNotTouchIsNamed(t *testing.T) {
+func TestWhatTheLoadDidNotTouchDoesNotPass(t *testing.T) {
 	t.Parallel()
 	// The only replica of orders is on b1, and that of audit on b2.
 	const head = `title: Two topics
@@ -69,23 +94,53 @@ setup:
 	defer wait()
 	for _, c := range []struct {
 		steps, words string
-		isWanted     bool
+		want         runfile.Verdict
 	}{
-		{load + "{broker.kill: 'leader:audit/0', for: 20ms}", "no load sent a record to audit/0", true},
-		{load + "{topic.move: {name: audit, to: 3, replicas: true}}", "no load sent a record to audit", true},
-		{load + "{broker.kill: 'leader:orders/0', for: 20ms}", "no load sent", false},
-		{load + "{broker.kill: b3, for: 20ms}", "no broker with a replica", true},
-		{load + "{each: [b3, b1], steps: [{broker.kill: '${item}', for: 20ms}]}", "no broker with a replica", false},
-		{load + "{broker.kill: b2}", "audit/0 offline", true},
-		{load + "{broker.kill: b2, for: 20ms}", "offline", false},
-		{"{broker.kill: b3}, " + load + "{broker.restart: b3}", "no send", false},
-		{"{broker.kill: b3}, {broker.restart: b3}, " + load + "load.stop", "no send", true},
-		{load + "load.stop, cluster.kill, cluster.restart", "no send", false},
+		{load + "{broker.kill: 'leader:audit/0', for: 20ms}", "no load sent a record to audit/0", runfile.Inconclusive},
+		{load + "{topic.move: {name: audit, to: 3, replicas: true}}", "no load sent a record to audit", runfile.Inconclusive},
+		{load + "{broker.kill: 'leader:orders/0', for: 20ms}", "no load sent", runfile.Pass},
+		{load + "{broker.kill: b3, for: 20ms}", "no broker with a replica", runfile.Inconclusive},
+		{load + "{each: [b3, b1], steps: [{broker.kill: '${item}', for: 20ms}]}", "no broker with a replica", runfile.Pass},
+		{load + "{broker.kill: b2}", "audit/0 offline", runfile.Fail},
+		{load + "{broker.kill: b1, for: 20ms}", "offline", runfile.Pass},
+		{"{broker.kill: b3}, " + load + "{broker.restart: b3}", "no broker with a replica", runfile.Inconclusive},
+		{"{broker.kill: b3}, {broker.restart: b3}, " + load + "load.stop", "no send", runfile.Inconclusive},
+		{load + "load.stop, cluster.kill, cluster.restart", "no send", runfile.Pass},
 	} {
 		start(c.steps, func(t *testing.T) {
 			const check = "{cluster.status: , expect: voter_count == 3}"
-			aspect := "aspects: [{id: main, title: Main, steps: [" + c.steps + ", " + check + "]}]"
-			expectNote(t, ranUnlinted(t, fakecluster.Setup{}, head+aspect), c.words, c.isWanted)
+			aspect := "aspects: [{id: main, title: Main, steps: [" + c.steps + ", " + check + ", $]}]"
+			expectFinding(t, withAdvice(t, fakecluster.Setup{}, head+aspect), c.want, c.words)
+		})
+	}
+}
+
+func TestOnlyWhatAFileExpectsOfItsEndExcusesAnOfflinePartition(t *testing.T) {
+	t.Parallel()
+	// The only replica of audit is on b1. The long form leaves a dead broker dead.
+	const file = `setup: [cluster.start, {topic.create: {name: audit, replication_factor: 1}}]
+aspects: [{id: main, criteria: [cluster_start.count == 3], steps: [%s]}]`
+	start, wait := sideBySide(t)
+	defer wait()
+	const (
+		kill     = "{broker.kill: b1}, "
+		expected = "{cluster.status: , expect: offline == 1}"
+	)
+	for last, want := range map[string]runfile.Verdict{
+		kill + "cluster.status":                            runfile.Fail,
+		kill + "{cluster.status: , expect: offline >= 0}":  runfile.Fail,
+		kill + expected:                                    runfile.Pass,
+		kill + "{cluster.status: , until: offline > 0}":    runfile.Pass,
+		kill + expected + ", {broker.kill: b3, for: 20ms}": runfile.Fail,
+		kill + expected + ", {broker.restart: b1}":         runfile.Pass,
+		"{topic.create: {name: spare, replication_factor: 1}}, " + kill + expected + ", {broker.kill: b2}": runfile.Fail,
+		"cluster.kill":                  runfile.Inconclusive,
+		"cluster.kill, cluster.restart": runfile.Pass,
+	} {
+		start(last, func(t *testing.T) {
+			if r := ranUnlinted(t, fakecluster.Setup{}, fmt.Sprintf(file, last)); r.Verdict != want {
+				t.Errorf("%s, want %s: %v %q", r.Verdict, want, r.Failures, r.Notes)
+			}
 		})
 	}
 }

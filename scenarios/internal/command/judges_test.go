@@ -20,10 +20,11 @@ import (
 )
 
 // The method: a scenario is drawn in which topics, groups, loads and streams come and go, and in which b3 is killed at
-// a drawn place. It runs twice. On a sound cluster it has to pass. On one that loses a record or a group's offsets at
-// that kill, it has to fail, whatever the file has read or mentioned before and after. A third run is on a cluster
-// that keeps every record, but has one of the ailments of cluster_test.go from that kill on. Every other scenario ends
-// with a step that tests nothing, which must be told and must not change the verdict.
+// a drawn place. It runs twice. On a sound cluster it has to pass, if all of it was done. On one that loses a record
+// or a group's offsets at that kill, it has to fail, whatever the file has read or mentioned before and after. A third
+// run is on a cluster that keeps every record, but has one of the ailments of cluster_test.go from that kill on. Every
+// other scenario ends with a step that tests nothing, which must be told. If that is a fault, or if the kill comes when
+// no load runs, the run is inconclusive at best.
 
 // loss is what a cluster loses when b3 is killed.
 type loss struct {
@@ -112,7 +113,7 @@ var mentions = []string{
 	"acked_missing >= 0", "acked_missing / acked == 0", "'acked > 0 or acked_missing == 0'", "violations >= 0",
 }
 
-// hollow are last steps that look like a test, and are none.
+// hollow are last steps that look like a test, and are none. The first two are faults.
 var hollow = []string{
 	"broker.pause: b2",
 	`{each: "${filter([1], # > 1)}", steps: [{broker.kill: b1}]}`,
@@ -165,8 +166,8 @@ func (d *drawing) step() {
 	}
 }
 
-// drawScenario gives the text of a scenario, and a loss that its kill can cause.
-func drawScenario(seed uint64) (string, loss) {
+// drawScenario gives the text of a scenario, a loss that its kill can cause, and whether that kill meets a send.
+func drawScenario(seed uint64) (_ string, _ loss, isMet bool) {
 	d := &drawing{
 		Rand: rand.New(rand.NewPCG(seed, 0)), written: []string{"orders", "scratch", "spare", "notes", "memos"},
 		loads: []string{"load"}, running: []string{"load"}, deletes: seed%3 > 0,
@@ -184,6 +185,7 @@ func drawScenario(seed uint64) (string, loss) {
 	if d.group != "" && d.IntN(2) == 0 {
 		lost = loss{offsets: true}
 	}
+	isMet = len(d.running) > 0
 	d.add("broker.activate: {broker: b1}", "{broker.kill: b3, for: 1ms}")
 	for range d.IntN(6) {
 		d.step()
@@ -197,10 +199,10 @@ func drawScenario(seed uint64) (string, loss) {
 		"load.start: {topics: [orders, scratch, spare], rate: 50}", "load.wait",
 	}
 	if d.IntN(2) == 0 {
-		return "load: false\ntopics: []\nsteps:" + list(slices.Concat(start, d.steps)), lost
+		return "load: false\ntopics: []\nsteps:" + list(slices.Concat(start, d.steps)), lost, isMet
 	}
 	return "setup:" + list(append([]string{"cluster.start"}, start...)) +
-		"aspects:\n- id: main\n  criteria: [cluster_start.count == 3]\n  steps:" + list(d.steps), lost
+		"aspects:\n- id: main\n  criteria: [cluster_start.count == 3]\n  steps:" + list(d.steps), lost, isMet
 }
 
 func TestADrawnScenarioFailsIfAndOnlyIfSomethingIsLost(t *testing.T) {
@@ -208,16 +210,22 @@ func TestADrawnScenarioFailsIfAndOnlyIfSomethingIsLost(t *testing.T) {
 	start, wait := sideBySide(t)
 	defer wait()
 	for seed := range uint64(18) {
-		text, lost := drawScenario(seed)
-		isHollow := seed%2 == 0
-		if isHollow {
-			text += "    - " + hollow[seed/2%uint64(len(hollow))]
+		text, lost, isAllDone := drawScenario(seed)
+		toldOfHollow := ""
+		if last := seed / 2 % uint64(len(hollow)); seed%2 == 0 {
+			text += "    - " + hollow[last]
+			isAllDone = isAllDone && last >= 2
+			toldOfHollow = []string{"the fault broker_pause", "the loop each", "the check", "the check"}[last]
 		}
 		try := func(name string, setup setups.Setup, want runfile.Verdict, says string) {
+			if want == runfile.Pass && !isAllDone {
+				want = runfile.Inconclusive
+			}
 			start(fmt.Sprint(seed, " ", name), func(t *testing.T) {
 				r := ranUnlinted(t, setup, text)
-				isTold := strings.Contains(fmt.Sprint(r.Failures, r.Notes), says)
-				if r.Verdict != want || !isTold || isHollow && !strings.Contains(fmt.Sprint(r.Notes), "Not judged") {
+				told := fmt.Sprint(r.Failures, r.Notes)
+				isTold := strings.Contains(told, says) && strings.Contains(told, toldOfHollow)
+				if r.Verdict != want || !isTold || (want == runfile.Pass) != (len(r.Failures) == 0) {
 					t.Errorf("%s, want %s: %+v %q\n%s", r.Verdict, want, r.Failures, r.Notes, text)
 				}
 			})

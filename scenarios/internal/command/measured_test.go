@@ -64,6 +64,8 @@ aspects:
       - {id: verify, use: transactions.verify}
       - broker.kill: leader:out/0
       %s
+      - {load.during: {load: steady, step: broker_kill}, expect: in_flight == 0}
+      - {cluster.status: , expect: offline == 1}
     criteria:
       - {id: safe, title: violations, metric: verify.violations, op: ==, value: 0}
 `

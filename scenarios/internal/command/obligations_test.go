@@ -43,16 +43,16 @@ func TestWhatWasNotTestedDoesNotPass(t *testing.T) {
 		"{network.cut_off: b2}, network.heal":              {open, "no step ran while it lasted"},
 		"{load.rate: 500}":                                 {open, "the fault load_rate (load.rate)"},
 		"{broker.pause: b2, for: 1ms}":                     {open, "it lasted only 1ms"},
-		"{broker.kill: b2}, {broker.pause: b2, for: 20ms}": {runfile.Pass, "b2 did not run"},
+		"{broker.kill: b2}, {broker.pause: b2, for: 20ms}": {open, "b2 did not run"},
 		"{broker.pause: b2, for: 20ms}":                    {runfile.Pass, ""},
 		"{broker.pause: b2, while: [{load.wait: 1}]}":      {runfile.Pass, ""},
 		"{network.cut_off: b2}, {run.wait: 100ms}":         {runfile.Pass, ""},
 		"{broker.kill: b2}":                                {runfile.Pass, ""},
 
 		"{load.rate: 500}, {load.wait: 5}, {load.rate: 20}": {runfile.Pass, ""},
-		"{load.rate: 50}, {load.wait: 5}, {load.rate: 500}": {runfile.Pass, "no step ran while it lasted"},
+		"{load.rate: 50}, {load.wait: 5}, {load.rate: 500}": {open, "no step ran while it lasted"},
 
-		"{broker.kill: 'b2,b3'}, {network.slow: b1, for: 20ms}":                                {runfile.Pass, "no link"},
+		"{broker.kill: 'b2,b3'}, {network.slow: b1, for: 20ms}":                                {open, "no link"},
 		"{broker.kill: b3}, {network.slow: all, for: 20ms}":                                    {runfile.Pass, ""},
 		"{disk.fill: {broker: b1, leave_bytes: 1000000000}, for: 20ms}":                        {open, "leave_bytes"},
 		"{network.slow: all, for: 20ms, while: [network.heal]}":                                {open, "no step ran while"},
@@ -71,10 +71,13 @@ func TestWhatWasNotTestedDoesNotPass(t *testing.T) {
 		"{cluster.status: , expect: offline / voter_count < 0.001}":              {runfile.Pass, ""},
 		"{load.wait: 1, expect: '\"NOT_ENOUGH_REPLICA\" not in refusals'}":       {runfile.Pass, "is no Kafka error"},
 
-		"{broker.kill: b2}, {" + noItem + ", steps: [{broker.kill: b1}]}":              {runfile.Pass, "had no round"},
-		"{cluster.status: , expect: voter_count == 3}, {network.cut_off: b2}":          {open, "no step ran while it lasted"},
-		"{broker.activate: {broker: b1}, expect: 'state != \"Active\"'}":               {open, "is no state of a broker"},
-		"{broker.activate: {broker: b1}, expect: 'state in [\"active\", \"Active\"]'}": {runfile.Pass, "is no state"},
+		"{broker.kill: b2}, {" + noItem + ", steps: [{broker.kill: b1}]}":                        {open, "had no round"},
+		"{broker.kill: b2}, {" + noItem + ", steps: [{topic.delete: orders}]}":                   {runfile.Pass, "had no round"},
+		"{broker.kill: b2}, {" + noItem + ", steps: [{cluster.status: , expect: offline == 0}]}": {open, "had no round"},
+		"{broker.kill: b2}, {broker.kill: b1, when: 'cluster.names[7] == \"b1\"'}":               {open, "its when has no value"},
+		"{cluster.status: , expect: voter_count == 3}, {network.cut_off: b2}":                    {open, "no step ran while it lasted"},
+		"{broker.activate: {broker: b1}, expect: 'state != \"Active\"'}":                         {open, "is no state of a broker"},
+		"{broker.activate: {broker: b1}, expect: 'state in [\"active\", \"Active\"]'}":           {runfile.Pass, "is no state"},
 
 		"{topic.delete: orders}, {topic.create: orders}": {runfile.Pass, "deleted its topic"},
 	} {

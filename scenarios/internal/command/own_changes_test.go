@@ -23,6 +23,9 @@ import (
 
 const twoTopics = "topics: {orders: {partitions: 1}, refunds: {partitions: 1}}\n"
 
+// atRest says that a file means the step with this id to meet no send.
+func atRest(id string) string { return "{load.during: {step: " + id + "}, expect: in_flight == 0}" }
+
 // shifting is a setup whose clusters shift one committed offset of the load's group when a broker is killed.
 type shifting struct {
 	fakecluster.Setup
@@ -177,8 +180,9 @@ func TestALoadGoesOnWritingToADeletedTopicIfTheFileExpectsErrors(t *testing.T) {
 
 func TestTransactionsAreReadAgainAfterALaterFault(t *testing.T) {
 	t.Parallel()
-	const text = twoTopics + "steps: [{transactions.start: {into: refunds, processors: 1}}, load.stop, " +
-		"transactions.wait, transactions.verify, {broker.kill: b3, for: 1ms}]"
+	const steps = twoTopics + "steps: [{transactions.start: {into: refunds, processors: 1}}, load.stop, " +
+		"transactions.wait, transactions.verify, {broker.kill: b3, for: 1ms}, %s]"
+	text := fmt.Sprintf(steps, "{load.during: {load: load, step: broker_kill}, expect: in_flight == 0}")
 	expectVerdicts(t,
 		verdictCase{losing{}, text, runfile.Pass, ""},
 		verdictCase{losing{loss: loss{topic: "refunds"}}, text, runfile.Fail, "committed entries lost"})
@@ -206,7 +210,13 @@ func TestAStepExcusesOnlyWhatWasThereWhenItBegan(t *testing.T) {
 			"cluster.kill, broker.wipe",
 			"{broker.kill: b1}, cluster.stop, {broker.wipe: 'b1,b2,b3'}",
 		} {
-			text := twoTopics + "deadline: 30s\n" + written + ", {broker.kill: b3, for: 1ms}, " + excuse + "]"
+			text := twoTopics + "deadline: 30s\n" + written + ", {broker.kill: b3, for: 1ms}, " + excuse
+			for _, id := range []string{"broker_kill", "broker_kill_2"}[:strings.Count(text, "broker.kill")] {
+				if strings.Contains(written, "load.stop") {
+					text += ", " + atRest(id)
+				}
+			}
+			text += "]"
 			cases = append(cases,
 				verdictCase{losing{}, text, runfile.Pass, ""},
 				verdictCase{lossy, text, runfile.Fail, "acknowledged at offset 0 of orders/0"})

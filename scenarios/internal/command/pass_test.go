@@ -136,8 +136,8 @@ func TestARunThatJudgesNothingSaysSo(t *testing.T) {
 	t.Parallel()
 	for _, criteria := range []string{"", "criteria: [1 == 1]"} {
 		r := ranShort(t, fakecluster.Setup{}, runfile.Inconclusive, shortFile(t, "load: false\nsteps: [cluster.status]\n"+criteria))
-		if len(r.Notes) != 1 || !strings.Contains(r.Notes[0], "judged nothing") {
-			t.Errorf("notes %q", r.Notes)
+		if len(r.Failures) != 1 || !strings.Contains(r.Failures[0].Message, "judged nothing") {
+			t.Errorf("failures %v", r.Failures)
 		}
 	}
 }
@@ -151,7 +151,7 @@ steps:
   - load.start: {size: 100000, consume: false}
   - load.stop
 `))
-	if !strings.Contains(fmt.Sprint(r.Notes), "No record of the load was acknowledged") {
-		t.Errorf("notes %q", r.Notes)
+	if !strings.Contains(fmt.Sprint(r.Failures), "none was acknowledged") {
+		t.Errorf("failures %v", r.Failures)
 	}
 }

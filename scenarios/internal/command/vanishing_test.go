@@ -82,7 +82,7 @@ func TestAProcessMayEndBeforeAnyAct(t *testing.T) {
 		"{broker.stop: b2}", "{broker.stop: 'b2,b3', for: 1ms}", "{broker.restart: b2}", "{broker.kill: b2}",
 		"cluster.stop", "cluster.kill", "cluster.roll", "{broker.restart: b3}",
 	} {
-		for _, steps := range []string{last, "{broker.pause: b2}, " + last} {
+		for _, steps := range []string{last, "{broker.pause: b2}, {run.wait: 100ms}, " + last} {
 			for _, logs := range []string{removal, ""} {
 				file := oneTopic + "load: false\nsteps: [" + steps + ", broker.unpause, cluster.restart, " +
 					"{cluster.status: {}, expect: active_count == 3}]"

@@ -62,6 +62,9 @@ func (a *api) GetStatus(context.Context, *adminv1.GetStatusRequest) (*adminv1.Ge
 	out := &adminv1.GetStatusResponse{SelfNodeId: a.node.id, ControllerId: a.c.controller, Voters: a.voters(), Topics: int32(len(a.c.topics)), Partitions: int32(len(a.c.topics)), PlacementRevision: a.c.placement,
 		OfflinePartitions: wrapperspb.Int32(0), UnderReplicatedPartitions: wrapperspb.Int32(0), UndersizedPartitions: wrapperspb.Int32(0)}
 	for _, t := range a.c.topics {
+		if !slices.ContainsFunc(t.replicas, a.c.alive) {
+			out.OfflinePartitions.Value++
+		}
 		for _, r := range t.replicas {
 			if !a.c.alive(r) {
 				out.UnderReplicatedPartitions.Value++

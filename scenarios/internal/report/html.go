@@ -16,7 +16,6 @@ import (
 
 	"github.com/ister-mq/ister/internal/feature/runfile"
 	"github.com/ister-mq/ister/internal/leaf/invocation"
-	"github.com/ister-mq/ister/internal/leaf/obligation"
 	"github.com/ister-mq/ister/scenarios/internal/history"
 	"github.com/ister-mq/ister/scenarios/internal/verdict"
 )
@@ -225,8 +224,8 @@ func (p *page) inspect(h *history.History, loads []*verdict.Waits, samples []run
 
 // allowsViolations reports a run whose file has waived what was found in some records, such as a loss that it expects.
 func allowsViolations(r *runfile.Run) bool {
-	return slices.ContainsFunc(r.Obligations.In(obligation.Waived), func(o obligation.Obligation) bool {
-		return o.Kind == obligation.Records
+	return slices.ContainsFunc(r.Obligations, func(o runfile.Obligation) bool {
+		return o.Kind == runfile.KindRecords && o.Severity() == runfile.Noted
 	})
 }
 

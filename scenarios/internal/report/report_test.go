@@ -38,7 +38,7 @@ func sample() *runfile.Run {
 		},
 		Failures: []runfile.Failure{{Check: "criterion two/gap", Message: "criterion two/gap: longest produce gap, ms", Expected: "during.gap < 2000", Observed: "3120.4", Evidence: []string{"runs/x/events.ndjson", "runs/x/history.ndjson.gz"}, Repro: "scenario run sample --seed 7"}},
 	}
-	r.Verdict = r.Judge(true)
+	r.Verdict = runfile.Fail
 	return r
 }
 
@@ -127,28 +127,6 @@ func TestQuietShowsFailuresOnly(t *testing.T) {
 	shown.Event(runfile.Event{Kind: runfile.StepEnded, Step: &runfile.Step{Title: "bad", Status: runfile.StepFailed, Error: "why"}})
 	if got := out.String(); strings.Contains(got, "good") || !strings.Contains(got, "bad") || !strings.Contains(got, "why") {
 		t.Errorf("%q", got)
-	}
-}
-
-func TestJudge(t *testing.T) {
-	pass, fail, none := runfile.Check{Status: runfile.CheckPass}, runfile.Check{Status: runfile.CheckFail}, runfile.Check{Status: runfile.NotEvaluated}
-	for _, c := range []struct {
-		criteria, guards []runfile.Check
-		stepFailed       bool
-		want             runfile.Verdict
-	}{
-		{[]runfile.Check{pass}, []runfile.Check{pass}, false, runfile.Pass},
-		{[]runfile.Check{pass, fail}, []runfile.Check{fail}, true, runfile.Fail},
-		{[]runfile.Check{pass}, []runfile.Check{fail}, false, runfile.Inconclusive},
-		{[]runfile.Check{pass}, []runfile.Check{none}, false, runfile.Inconclusive},
-		{[]runfile.Check{pass, none}, nil, false, runfile.Inconclusive},
-		{[]runfile.Check{pass}, []runfile.Check{pass}, true, runfile.StepError},
-		{nil, nil, false, runfile.Inconclusive},
-	} {
-		r := &runfile.Run{Criteria: c.criteria, Guards: c.guards}
-		if got := r.Judge(c.stepFailed); got != c.want {
-			t.Errorf("%+v: %s", c, got)
-		}
 	}
 }
 

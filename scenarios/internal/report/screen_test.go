@@ -3,6 +3,7 @@ package report
 import (
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"testing"
 	"unicode/utf8"
@@ -61,7 +62,11 @@ func TestScreenFitsAndHidesNoFailure(t *testing.T) {
 			}
 			r.Criteria = append(r.Criteria, c)
 		}
-		r.Verdict = r.Judge(false)
+		var findings runfile.Findings
+		for _, c := range slices.Concat(r.Criteria, r.Guards) {
+			findings.Add(c.Severity(), runfile.About{}, "")
+		}
+		r.Verdict = findings.Verdict()
 		got := screenOf(r, 80, 24, false)
 		lines := strings.Split(strings.TrimSuffix(got, "\n"), "\n")
 		if len(lines) > 24-promptLines {

@@ -11,7 +11,6 @@ import (
 
 	"github.com/ister-mq/ister/internal/feature/runfile"
 	"github.com/ister-mq/ister/internal/leaf/invocation"
-	"github.com/ister-mq/ister/internal/leaf/obligation"
 	"github.com/ister-mq/ister/internal/leaf/text"
 )
 
@@ -298,12 +297,12 @@ func despite(r *runfile.Run) string {
 		return ""
 	}
 	failed := slices.IndexFunc(r.Steps, func(s runfile.Step) bool { return s.Status == runfile.StepFailed })
-	open := r.Obligations.In(obligation.Open)
+	open := slices.IndexFunc(r.Obligations, func(o runfile.Obligation) bool { return o.Severity() == runfile.Unproven })
 	switch {
 	case r.Verdict == runfile.StepError && failed >= 0:
 		return "step " + text.Line(r.Steps[failed].ID) + " failed, despite "
-	case r.Verdict == runfile.Inconclusive && len(open) > 0:
-		return text.Line(open[0].Subject) + " is not judged, despite "
+	case r.Verdict == runfile.Inconclusive && open >= 0:
+		return text.Line(r.Obligations[open].Subject) + " is not judged, despite "
 	}
 	return ""
 }

@@ -136,21 +136,31 @@ func (e *engine) onFailure(ctx context.Context) {
 	}
 }
 
+// findInterrupt gives an interrupted run its only failure, since the others may follow from the interrupt.
+func (e *engine) findInterrupt(ctx context.Context) {
+	message := "interrupted"
+	switch cause := context.Cause(ctx); {
+	case errors.Is(e.ended, errExpired):
+		message = e.ended.Error()
+	case cause != nil && !errors.Is(cause, context.Canceled):
+		message = cause.Error()
+	}
+	for i := range e.findings {
+		if f := &e.findings[i]; f.Severity > runfile.Noted {
+			f.Message = ""
+		}
+	}
+	e.tell(runfile.Terminated, runfile.Failure{
+		Message: message, Expected: "the run at its end", Observed: fmt.Sprintf("ended with %d steps left", len(e.left)),
+	})
+}
+
 // finish writes what is left of the evidence. A run whose evidence is not whole is
 // a fault of the environment, unless a violation was seen: it is no pass.
-func (e *engine) finish(ctx context.Context, judged runfile.Verdict) {
+func (e *engine) finish() {
 	r := e.record
-	r.Verdict, r.EndedAt, r.TookMS = judged, time.Now().UTC(), time.Since(e.start).Milliseconds()
-	if judged == runfile.Interrupted {
-		message := "interrupted"
-		switch cause := context.Cause(ctx); {
-		case errors.Is(e.ended, errExpired):
-			message = e.ended.Error()
-		case cause != nil && !errors.Is(cause, context.Canceled):
-			message = cause.Error()
-		}
-		r.Failures = []runfile.Failure{{Message: message, Expected: "the run at its end", Observed: fmt.Sprintf("ended with %d steps left", len(e.left)), Evidence: e.evidence(), Repro: r.Repro}}
-	}
+	r.Store(e.findings)
+	r.Verdict, r.EndedAt, r.TookMS = e.findings.Verdict(), time.Now().UTC(), time.Since(e.start).Milliseconds()
 	e.evidenceLost(e.unwritten)
 	r.ExitCode = r.Exit()
 	e.log.Add(runfile.Event{Kind: runfile.RunEnded, Text: string(r.Verdict)})
@@ -191,17 +201,14 @@ func (e *engine) evidenceLost(err error) {
 	if err == nil {
 		return
 	}
-	if r.Verdict != runfile.Fail && r.Verdict != runfile.Interrupted {
-		r.Verdict = runfile.Environment
-	}
+	e.tell(runfile.Unfit, e.unwritable(err))
+	r.Verdict = e.findings.Verdict()
 	r.ExitCode = r.Exit()
-	r.Failures = append(r.Failures, e.unwritable(err))
 }
 
 // unwritable is the failure of what could not be written.
 func (e *engine) unwritable(err error) runfile.Failure {
 	return runfile.Failure{
 		Message: "write the evidence: " + short(err.Error()), Expected: "room and leave to write in " + e.options.RunsDir + ", or another directory with --runs-dir", Observed: short(err.Error()),
-		Evidence: e.evidence(), Repro: e.record.Repro,
 	}
 }

@@ -9,93 +9,79 @@ import (
 	"time"
 
 	"github.com/ister-mq/ister/internal/feature/runfile"
-	"github.com/ister-mq/ister/internal/leaf/obligation"
 	"github.com/ister-mq/ister/internal/leaf/xslices"
 	"github.com/ister-mq/ister/scenarios/internal/spec"
 	"github.com/ister-mq/ister/scenarios/internal/verb"
 	"github.com/ister-mq/ister/setups"
 )
 
-// The subjects of what a run owes for its cluster.
-const (
-	owedProcesses = "the processes of the brokers"
-	owedChanges   = "the end of the run's changes"
-	owedAgreement = "the agreement of the brokers' metadata"
+var (
+	aboutProcesses = runfile.About{Kind: "brokers", Subject: "the processes of the brokers"}
+	aboutChanges   = runfile.About{Kind: runfile.KindChange, Subject: "the end of the run's changes"}
+	aboutAgreement = runfile.About{Kind: "metadata", Subject: "the agreement of the brokers' metadata"}
 )
 
 // changesMax bounds the wait for changes after the last step. So does the run's deadline, counted anew.
 const changesMax = 2 * time.Minute
 
-// failCluster fails an obligation for the cluster, and adds a criterion by which reports show that.
-func (e *engine) failCluster(kind obligation.Kind, subject, title string, found []string) {
-	detail := strings.Join(xslices.Map(found, short), "; ")
-	e.owed.Fail(kind, subject, detail)
-	e.addCheck(runfile.Check{
-		Aspect: e.record.Aspects[len(e.record.Aspects)-1], ID: "cluster_" + string(kind), Title: title,
-		Metric: "brokers", Op: "==", Expected: "0", Value: int64(len(found)), Observed: fmt.Sprint(len(found)),
-		Status: runfile.CheckFail, Detail: detail, Implicit: true,
-	})
+const exitsTitle = "brokers that ended, crashed, froze or restarted unasked"
+
+// findExits fails a run in which a broker has ended, crashed, frozen or restarted by itself.
+func (e *engine) findExits(ctx context.Context) {
+	if unasked := e.unaskedExits(ctx); len(unasked) > 0 {
+		e.violate(aboutProcesses, exitsTitle, len(unasked), strings.Join(unasked, "; "))
+	} else {
+		e.hold(aboutProcesses)
+	}
 }
 
-// waive releases the run from an obligation, and says so in its verdict.
-func (e *engine) waive(kind obligation.Kind, subject, why string) {
-	e.owed.Waive(kind, subject, why)
-	e.record.Notes = append(e.record.Notes, fmt.Sprintf("Not judged: %s: %s.", subject, why))
+// blameExits tells a run that has not done all its steps of the likely cause. That does not make it a FAIL.
+func (e *engine) blameExits(ctx context.Context) {
+	if unasked := e.unaskedExits(ctx); len(unasked) > 0 {
+		e.withdrawExcuses() // A busy machine ends no broker.
+		e.tell(runfile.Unproven, runfile.Failure{Message: exitsTitle, Expected: "none", Observed: strings.Join(unasked, "; ")})
+	}
 }
 
-// judgeExits fails a run in which a broker has ended, crashed, frozen or restarted by itself. A run that has not done
-// all its steps keeps its verdict, and is told of the likely cause.
-func (e *engine) judgeExits(ctx context.Context, isComplete bool) {
-	const title = "brokers that ended, crashed, froze or restarted unasked"
-	var unasked []string
+// unaskedExits describes the ends of brokers that no step explains, and notes those that a user's command may.
+func (e *engine) unaskedExits(ctx context.Context) (unasked []string) {
 	for _, x := range e.env.Exits(ctx) {
 		if x.Command == "" {
-			unasked = append(unasked, x.String())
+			unasked = append(unasked, short(x.String()))
 		} else {
 			why := fmt.Sprintf("it %s; the command of step %q may have caused that", short(x.What), x.Command)
-			e.waive(obligation.Brokers, "the process of "+x.Broker, why)
+			e.note(runfile.About{Kind: aboutProcesses.Kind, Subject: "the process of " + x.Broker}, why)
 		}
 	}
-	switch {
-	case len(unasked) == 0:
-		e.owed.Discharge(obligation.Brokers, owedProcesses)
-	case isComplete:
-		e.failCluster(obligation.Brokers, owedProcesses, title, unasked)
-	default:
-		e.late = false // A busy machine ends no broker.
-		for i := range e.record.Failures {
-			f := &e.record.Failures[i]
-			f.Message, _, _ = strings.Cut(f.Message, provesNothing)
-		}
-		e.record.Failures = append(e.record.Failures, runfile.Failure{
-			Message: title, Expected: "none", Observed: strings.Join(xslices.Map(unasked, short), "; "),
-			Evidence: e.evidence(), Repro: e.record.Repro,
-		})
-	}
+	return unasked
 }
 
-// The bounds on the comparison of the metadata. A cluster that is left with a fault may have no controller to wait for.
 const (
-	agreementMax         = 15 * time.Second
-	impairedAgreementMax = 5 * time.Second
+	// agreementMax bounds the comparison of the metadata.
+	agreementMax = 15 * time.Second
+	// impairedWithin bounds a question to a cluster that is left with a fault, and may have no controller to wait for.
+	impairedWithin = 5 * time.Second
 )
 
-// judgeForks fails a run on Ister in which the metadata of a broker has differed from the others', healed or not.
-func (e *engine) judgeForks(ctx context.Context) {
+// findForks fails a run on Ister in which the metadata of a broker has differed from the others', healed or not.
+func (e *engine) findForks(ctx context.Context) {
 	if !e.env.HasStarted() || !e.env.IsIster() {
 		return
 	}
 	within := agreementMax
 	if e.isLeftImpaired() {
-		within = impairedAgreementMax
+		within = impairedWithin
 	}
 	switch forks := e.env.Forks(ctx, within); {
 	case len(forks.Found) > 0:
-		e.failCluster(obligation.Metadata, owedAgreement, "brokers whose metadata forked", forks.Found)
-	case forks.Unknown != "":
-		e.waive(obligation.Metadata, owedAgreement, short(forks.Unknown))
+		detail := strings.Join(xslices.Map(forks.Found, short), "; ")
+		e.violate(aboutAgreement, "brokers whose metadata forked", len(forks.Found), detail)
+	case forks.Unknown == "":
+		e.hold(aboutAgreement)
+	case forks.IsUnknowable || e.isLeftImpaired():
+		e.note(aboutAgreement, short(forks.Unknown))
 	default:
-		e.owed.Discharge(obligation.Metadata, owedAgreement)
+		e.unprove(aboutAgreement, short(forks.Unknown), "a digest from every broker that runs")
 	}
 }
 
@@ -109,6 +95,8 @@ func (e *engine) noteChange(s *spec.Step, with, out map[string]any) {
 		e.hasChanged = true
 		asks := fmt.Sprint(with["command"], with["step"])
 		e.hasCancelled = e.hasCancelled || strings.Contains(asks, "cancel") || with["cancel"] == true
+		e.hasRunCommand = e.hasRunCommand || hasRunCommand
+		e.hasFailedCommand = e.hasFailedCommand || out["exit_code"] != nil && out["exit_code"] != int64(0)
 		e.hasGivenUp = with["await"] == true && out["exit_code"] != int64(0)
 		e.unfinished, _ = out["unfinished"].(string)
 	}
@@ -130,46 +118,44 @@ func (e *engine) awaitChanges(ctx context.Context) {
 		changes = e.env.AwaitChanges(ctx, min(changesMax, e.deadline()))
 	}
 	if changes.Earlier != "" {
-		e.waive(obligation.Change, "a change that began before the run", short(changes.Earlier))
+		e.note(runfile.About{Kind: runfile.KindChange, Subject: "a change that began before the run"}, short(changes.Earlier))
 	}
-	switch mayStay := e.whyChangesMayStay(changes); {
-	case changes.Left == "":
-		e.judgeAbandoned(ctx)
-	case mayStay != "":
-		e.waive(obligation.Change, owedChanges, short(changes.Left)+"; "+mayStay)
-	default:
-		e.owed.Incur(obligation.Change, owedChanges, short(changes.Left))
-	}
-}
-
-// judgeAbandoned looks at how the changes have ended. A file's own faults may make one fail, so that is only a note.
-func (e *engine) judgeAbandoned(ctx context.Context) {
-	abandoned, err := e.env.Abandoned(ctx)
-	overruled, isOverruled := xslices.Find(abandoned, func(a verb.Abandoned) bool { return a.IsOverruled })
-	unasked, isUnasked := xslices.Find(abandoned, func(a verb.Abandoned) bool { return a.HasFailed || !e.hasCancelled })
-	switch {
-	case err != nil:
-		e.waive(obligation.Change, owedChanges, short("how they have ended cannot be read: "+err.Error()))
-	case isOverruled:
-		e.owed.Incur(obligation.Change, owedChanges, short(overruled.What))
-	case isUnasked:
-		e.waive(obligation.Change, owedChanges, short(unasked.What))
-	default:
-		e.owed.Discharge(obligation.Change, owedChanges)
-	}
-}
-
-// whyChangesMayStay says why the run does not owe the end of its changes, or is "".
-func (e *engine) whyChangesMayStay(changes verb.Changes) string {
-	switch {
+	switch left := short(changes.Left); {
+	case left == "":
+		e.findAbandoned(ctx)
 	case changes.IsHidden:
-		return "the steps have to wait for them"
-	case !changes.IsMoving && e.isLeftImpaired():
-		return "the file leaves the cluster with a fault"
+		e.note(aboutChanges, left+"; the steps have to wait for them")
 	case e.expectsState(stuckState), e.expectsState(runningState):
-		return "a condition of the file expects that"
+		e.note(aboutChanges, left+"; a condition of the file expects that")
+	default:
+		e.unprove(aboutChanges, left, "every change carried out: allow more time, repeat it, cancel it in a step, or end with "+
+			expectOperation("BLOCKED"))
 	}
-	return ""
+}
+
+func expectOperation(state string) string {
+	return `{admin: cluster operations list, until: 'any(json.operations, .state == "` + state + `")'}`
+}
+
+// findAbandoned finds a change that has ended without being done.
+func (e *engine) findAbandoned(ctx context.Context) {
+	abandoned, err := e.env.Abandoned(ctx)
+	if err != nil {
+		e.unprove(aboutChanges, short("how they have ended cannot be read: "+err.Error()), "a cluster that answers")
+		return
+	}
+	e.hold(aboutChanges)
+	for _, a := range abandoned {
+		switch {
+		case a.IsOverruled:
+			e.unprove(aboutChanges, short(a.What), "every change carried out: repeat it, or cancel it in a step")
+		case !a.HasFailed && e.hasCancelled:
+		case !a.HasFailed && e.hasRunCommand, e.hasFailedCommand, e.expectsState(abandonedState):
+			e.note(aboutChanges, short(a.What))
+		default:
+			e.unprove(aboutChanges, short(a.What), "every change carried out, or a step such as "+expectOperation("FAILED"))
+		}
+	}
 }
 
 // isLeftImpaired reports that a fault still lasts, or that most brokers are down.
@@ -179,27 +165,28 @@ func (e *engine) isLeftImpaired() bool {
 	return len(e.lasting) > 0 || running <= len(brokers)/2
 }
 
-// These match the names by which a condition asks for a change that has not ended.
+// These match the names by which a condition asks for a change that is not done.
 var (
-	stuckState   = regexp.MustCompile(`\b(OPERATION_BLOCKED|BROKER_LEAVING|BLOCKED|DRAINING)\b`)
-	runningState = regexp.MustCompile(`\b(RUNNING|ADDING)\b`)
+	abandonedState = regexp.MustCompile(`\b(FAILED|CANCELLED)\b`)
+	stuckState     = regexp.MustCompile(`\b(OPERATION_BLOCKED|BROKER_LEAVING|BLOCKED|DRAINING)\b`)
+	runningState   = regexp.MustCompile(`\b(RUNNING|ADDING)\b`)
 )
 
 // expectsState reports that a condition names such a state, and that a step which it reads has seen that state.
 func (e *engine) expectsState(states *regexp.Regexp) bool {
 	values := e.proven()
-	asksFor := func(metric, value *spec.Template) bool {
-		named := states.FindAllString(strings.ToUpper(metric.String()+" "+value.String()), -1)
-		return slices.ContainsFunc(metric.Reads(), func(ref spec.Ref) bool {
-			outputs, _ := values[ref.Step].(map[string]any)
-			seen := strings.ToUpper(fmt.Sprint(outputs[ref.Output]))
-			return slices.ContainsFunc(named, func(state string) bool { return strings.Contains(seen, state) })
-		})
-	}
-	inCheck := func(c *spec.Check) bool { return asksFor(c.Metric, c.Value) }
-	inUntil := func(s *spec.Step) bool { return s.Until != nil && asksFor(s.Until.Path, s.Until.Value) }
-	file := e.options.Scenario
-	return slices.ContainsFunc(checksOf(file.Aspects), inCheck) || slices.ContainsFunc(file.AllSteps(), inUntil)
+	return slices.ContainsFunc(conditionsOf(e.options.Scenario), func(c *spec.Check) bool {
+		return asksFor(c, values, states)
+	})
+}
+
+func asksFor(c *spec.Check, values spec.Values, states *regexp.Regexp) bool {
+	named := states.FindAllString(strings.ToUpper(c.Metric.String()+" "+c.Value.String()), -1)
+	return slices.ContainsFunc(c.Metric.Reads(), func(ref spec.Ref) bool {
+		outputs, _ := values[ref.Step].(map[string]any)
+		seen := strings.ToUpper(fmt.Sprint(outputs[ref.Output]))
+		return slices.ContainsFunc(named, func(state string) bool { return strings.Contains(seen, state) })
+	})
 }
 
 // reopenWorkloads has the ending read again what can be read again.
@@ -207,7 +194,6 @@ func (e *engine) reopenWorkloads() {
 	for _, w := range e.workloads.all {
 		if w.isFinal && w.gone == "" && w.isRepeatable() {
 			w.isFinal, w.wasReopened, w.isDisturbed = false, true, true
-			e.owed.Incur(w.kind(), w.subject(), "they were not read back after the last change")
 		}
 	}
 }

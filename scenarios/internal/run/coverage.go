@@ -14,7 +14,7 @@ import (
 	"github.com/ister-mq/ister/scenarios/internal/verdict"
 )
 
-// namedMax bounds the steps or partitions that one note names.
+// namedMax bounds the partitions that one finding names.
 const namedMax = 3
 
 // trial is one round of a step that may disturb the cluster, with what the history does not know of it.
@@ -27,7 +27,7 @@ type trial struct {
 	// undoneAt is when its fault ended, or 0. The history ends a kill without `for` when the process is gone.
 	undoneAt int64
 
-	// What tellCoverage finds in the history.
+	// What measureTraffic finds in the history.
 	from int64
 	met  verdict.Contact
 }
@@ -50,27 +50,17 @@ func (t *trial) needsTraffic() bool {
 	return !isQuietOnPurpose
 }
 
-// tellCoverage records what the traffic of a run has met, and its longest gap. If every step has run, notes name what
-// the verdict does not cover. They change no exit code.
-func (e *engine) tellCoverage(ctx context.Context, isComplete bool) {
-	h := e.env.Recorder.Live()
-	coverage := verdict.CoverageOf(h)
-	if gap, found := coverage.LongestGap(); found {
-		e.record.LongestGap = &runfile.Gap{MS: gap.MS, Partition: nameOfSlot(gap.Slot), Open: gap.Open}
-	}
-	tried := e.measureTrials(h, coverage)
-	if !isComplete || ctx.Err() != nil {
+// measureTraffic records what the traffic of a run has met, and its longest gap. It does so once.
+func (e *engine) measureTraffic() {
+	if e.coverage != nil {
 		return
 	}
-	written := append(coverage.Topics(), e.workloads.liveTopics()...)
-	if slices.ContainsFunc(e.workloads.all, func(w *workload) bool { return w.family == loads }) {
-		e.tellUnmet(tried, coverage)
-		e.tellBystanders(ctx, tried, written)
+	h := e.env.Recorder.Live()
+	e.coverage = verdict.CoverageOf(h)
+	if gap, found := e.coverage.LongestGap(); found {
+		e.record.LongestGap = &runfile.Gap{MS: gap.MS, Partition: nameOfSlot(gap.Slot), Open: gap.Open}
 	}
-	e.tellGaps(h, coverage)
-	if e.hasDisturbed {
-		e.tellOffline(ctx, written)
-	}
+	e.tried = e.measureTrials(h, e.coverage)
 }
 
 // measureTrials finds the traffic of each step that has disturbed the cluster, and adds it to the step's record.
@@ -100,36 +90,74 @@ func (e *engine) measureTrials(h *history.History, coverage *verdict.Coverage) (
 	return tried
 }
 
-// tellUnmet names the faults and changes that met no send, and those that aimed at a partition without any.
-func (e *engine) tellUnmet(tried []*trial, coverage *verdict.Coverage) {
-	var idle, astray []string
-	for _, t := range xslices.Filter(tried, (*trial).needsTraffic) {
+// findUnmet finds the faults and changes that met no send, or none of those that they were aimed at.
+func (e *engine) findUnmet(ctx context.Context) {
+	if !slices.ContainsFunc(e.workloads.all, func(w *workload) bool { return w.family == loads }) {
+		return
+	}
+	bystanders, isTold := e.bystanders(ctx), map[*spec.Step]bool{}
+	for _, t := range xslices.Filter(e.tried, (*trial).needsTraffic) {
 		// A move may take less time than lies between two sends to its topic, so later ones count too.
-		isAstray := func(aim history.Slot) bool { return !coverage.Between(t.from, 0).MayInclude(aim) }
-		if t.met.IsNone() {
-			idle = append(idle, fmt.Sprintf("%q", titleOf(t.step)))
-		} else if aim, found := xslices.Find(t.aim.Partitions, isAstray); found {
-			astray = append(astray, fmt.Sprintf("%s during or after %q", nameOfSlot(aim), titleOf(t.step)))
+		aim, isAstray := xslices.Find(t.aim.Partitions, func(aim history.Slot) bool {
+			return !e.coverage.Between(t.from, 0).MayInclude(aim)
+		})
+		why, remedy, meant := "", "", noErrors
+		if t.isAtRest { // A load that began later has counted only some of the errors.
+			meant = someAcks
 		}
-	}
-	if len(idle) > 0 {
-		e.notCovered("no send was in flight during %s. Keep a load sending until then", fewOf(idle))
-	}
-	if len(astray) > 0 {
-		e.notCovered("no load sent a record to %s", fewOf(astray))
+		switch {
+		case isTold[t.step]:
+			continue
+		case t.met.IsNone():
+			why, remedy, meant = "no send was in flight during it", "a load that sends until then", noSends
+		case isAstray && !e.expectsOutage(0):
+			why, remedy = "no load sent a record to "+nameOfSlot(aim)+" during or after it", "a load on that topic"
+		case bystanders[t.step]:
+			why, remedy = "it hit no broker with a replica of the load's partitions", "a fault on leader or follower"
+		default:
+			continue
+		}
+		isTold[t.step] = true
+		if e.expectsDuring(t.step, meant) {
+			e.note(aboutFault(t.step), why+", as the file expects")
+		} else {
+			line := fmt.Sprintf("{load.during: {step: %s}, expect: %s %s}", t.step.ID, meant.output, meant.is)
+			e.unprove(aboutFault(t.step), why, remedy+", or a later step that says so: "+line)
+		}
 	}
 }
 
-// tellBystanders names the faults whose brokers had no replica of a written topic in any round. It goes by where the
-// replicas are now, so it says nothing of a run that may have moved or deleted some.
-func (e *engine) tellBystanders(ctx context.Context, tried []*trial, written []string) {
-	hasChanged := slices.ContainsFunc(tried, func(t *trial) bool { return t.step.Verb.Undo == "" })
+// expectation is a condition on a count of load.during, with a count that it rules out.
+type expectation struct {
+	output, is string
+	rulesOut   int64
+}
+
+var (
+	noSends  = expectation{"in_flight", "== 0", 1}
+	noErrors = expectation{"errors", "== 0", 1}
+	someAcks = expectation{"acked_after", "> 0", 0}
+)
+
+// expectsDuring reports that the file has such a check for a step.
+func (e *engine) expectsDuring(step *spec.Step, meant expectation) bool {
+	return slices.ContainsFunc(e.options.Scenario.AllSteps(), func(s *spec.Step) bool {
+		isOfStep := s.Use == "load.during" && s.With["step"] != nil && s.With["step"].String() == step.ID
+		return isOfStep && e.pins(spec.Ref{Step: s.ID, Output: meant.output}, meant.rulesOut)
+	})
+}
+
+// bystanders are the faults whose brokers had no replica of a written topic in any round. It goes by where the replicas
+// are now, so it says nothing of a run that may have moved or deleted some.
+func (e *engine) bystanders(ctx context.Context) map[*spec.Step]bool {
+	hasChanged := slices.ContainsFunc(e.tried, func(t *trial) bool { return t.step.Verb.Undo == "" })
 	hasLostTopics := slices.ContainsFunc(e.record.Steps, func(s runfile.Step) bool {
 		return s.Use == "broker.wipe" || len(verb.DeletedBy(s.Use, s.Inputs)) > 0
 	})
 	if hasChanged || hasLostTopics {
-		return
+		return nil
 	}
+	written := append(e.coverage.Topics(), e.workloads.liveTopics()...)
 	holdsNone := map[string]bool{} // by broker
 	mayHold := func(broker string) bool {
 		if _, wasAsked := holdsNone[broker]; !wasAsked {
@@ -137,41 +165,17 @@ func (e *engine) tellBystanders(ctx context.Context, tried []*trial, written []s
 		}
 		return !holdsNone[broker]
 	}
-	hasHit := map[*spec.Step]bool{}
-	for _, t := range tried {
-		isAtReplicas := len(t.brokers) > 0 && !t.aim.IsAtRole && !t.met.IsNone()
-		hasHit[t.step] = hasHit[t.step] || !isAtReplicas || slices.ContainsFunc(t.brokers, mayHold)
-	}
-	var missed []string
-	for _, t := range tried {
-		if !hasHit[t.step] {
-			missed = append(missed, fmt.Sprintf("%q", titleOf(t.step)))
+	hasMissed := map[*spec.Step]bool{}
+	for _, t := range e.tried {
+		if always, wasTried := hasMissed[t.step]; always || !wasTried {
+			hasMissed[t.step] = len(t.brokers) > 0 && !t.aim.IsAtRole && !slices.ContainsFunc(t.brokers, mayHold)
 		}
 	}
-	if len(missed) > 0 {
-		e.notCovered("%s hit no broker with a replica of the load's partitions. Aim at leader or follower", fewOf(missed))
-	}
+	return hasMissed
 }
 
-// tellOffline names the partitions without a leader that no read has come across.
-func (e *engine) tellOffline(ctx context.Context, written []string) {
-	if offline := verb.CensusOf(e.env).Offline(ctx, written); len(offline) > 0 {
-		e.notCovered("the run ends with %s offline, where no load has sent a record", fewOf(offline))
-	}
-}
-
-func (e *engine) notCovered(format string, args ...any) {
-	e.record.Notes = append(e.record.Notes, "Not covered: "+fmt.Sprintf(format, args...)+".")
-}
-
-// fewOf lists the first few distinct names, and counts the others.
+// fewOf lists the first few names, and counts the others.
 func fewOf(names []string) string {
-	seen := map[string]bool{}
-	names = xslices.Filter(names, func(name string) bool {
-		isNew := !seen[name]
-		seen[name] = true
-		return isNew
-	})
 	if len(names) <= namedMax {
 		return strings.Join(names, ", ")
 	}

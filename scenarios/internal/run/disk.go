@@ -170,7 +170,7 @@ func countsViolations(output string) bool {
 // noteFilledDisk names a disk that has filled up under a run that did not pass. A criterion that the disk does not
 // excuse still makes the verdict a FAIL.
 func (e *engine) noteFilledDisk() {
-	if why := e.space.shortage(); why != "" && e.verdict() != runfile.Pass {
+	if why := e.space.shortage(); why != "" && e.findings.Verdict() != runfile.Pass {
 		e.unfit(errors.New(why))
 	}
 }

@@ -89,13 +89,13 @@ func TestAFilledDiskExcusesOnlyWhatItCanCause(t *testing.T) {
 			e.space.look = func() []setups.Finding { return []setups.Finding{{OK: hasRoom}} }
 			e.space.shortage()
 			hasRoom = true
-			e.record.Criteria = []runfile.Check{e.check(runfile.Check{}, scenario.Aspects[0].Criteria[0], "")}
+			e.blame(e.check(runfile.Check{}, scenario.Aspects[0].Criteria[0], ""))
 			e.noteFilledDisk()
 			want := c.want
 			if !hasFilled && want == runfile.Environment {
 				want = runfile.Fail
 			}
-			if got := e.verdict(); got != want {
+			if got := e.findings.Verdict(); got != want {
 				t.Errorf("%s, filled %t: got %s, expected %s", c.that, hasFilled, got, want)
 			}
 		}

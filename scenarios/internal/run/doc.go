@@ -24,13 +24,14 @@
 //	deletion.go   steps that delete topics under a workload
 //	effect.go     whether a fault has hit anything
 //	outputs.go    topics that transactions write to, which loads leave alone
-//	obligations.go what a run owes by its steps, and its verdict
-//	cluster.go    what it owes for the cluster: no crash, no fork, and changes that have ended
-//	doubts.go     parts of a file that tested nothing: a note, or an open obligation
-//	coverage.go   which faults and changes met traffic, and the notes on what did not
+//	findings.go   the one list that decides the verdict, and the inquiries that add to it
+//	cluster.go    findings on the cluster: a crash, a fork, and changes that have not ended
+//	offline.go    partitions that a run leaves without a leader
+//	untested.go   faults without an effect, and steps that were left out
+//	coverage.go   which faults and changes met traffic
 //	gaps.go       long gaps that no check has seen
-//	stopped.go    time in which the runner itself did not run
-//	waiver.go     the findings that a file allows
+//	stopped.go    time in which the runner did not run, and what excuses a wait
+//	waiver.go     the violations that a file allows
 //	ending.go     the end of a run: faults are undone, loads stopped and judged
 //	aftermath.go  on_failure, always, the cleanup and the evidence
 //	repro.go      the command, the script and the files that repeat a run

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -78,11 +77,10 @@ func (e *engine) end(ctx context.Context, isComplete bool) {
 		}
 	}
 	if isComplete && ctx.Err() == nil {
-		e.sayWhatWasNotJudged()
-		e.settleDoubts()
-		e.tellSkipped()
-		e.judgeForks(ctx)
-		e.judgeExits(ctx, true)
+		e.measureTraffic()
+		for _, inquire := range inquiries {
+			inquire(e, ctx)
+		}
 		e.pauseOnFailures(ctx, stageEnding, failures)
 	}
 }
@@ -196,10 +194,10 @@ func (e *engine) concludeWorkload(ctx context.Context, w *workload, isOpen bool)
 		}
 	}
 	if w.isFinal {
-		e.owed.Discharge(w.kind(), w.subject())
+		e.hold(w.about())
 	}
 	if w.last != nil {
-		e.judgeFindings(w)
+		e.judgeTallies(w)
 		e.judgeDrain(ctx, w)
 	}
 	for _, deletion := range w.unread {
@@ -209,7 +207,7 @@ func (e *engine) concludeWorkload(ctx context.Context, w *workload, isOpen bool)
 		e.judgeUnread(w, "reset_read_back", "their offsets were not read before they were replaced: "+err.Error())
 	}
 	if w.isEmpty() {
-		e.record.Notes = append(e.record.Notes, fmt.Sprintf("No record of %s was acknowledged, so none could be lost.", w))
+		e.judgeEmpty(w)
 	}
 	if later := e.ackedSinceGone(w); later > 0 {
 		e.judgeUnread(w, "read_back", fmt.Sprintf("%s; records acknowledged after that: %d; "+
@@ -220,11 +218,10 @@ func (e *engine) concludeWorkload(ctx context.Context, w *workload, isOpen bool)
 	case w.isFinal:
 		e.judgeLaterWipe(ctx, w)
 	case why == "": // It was read while it went on, as the groups of a load that has a standby in its place.
-		e.owed.Discharge(w.kind(), w.subject())
-	case e.mayLeaveUnread(ctx, w):
+		e.hold(w.about())
+	case e.mayLeaveUnread(w):
 		c := e.implicitCheck(w, "read_back", readBackTitle)
-		e.notJudged(c, fmt.Sprintf("What happened to %s after it was last read back is not judged", w), why)
-		e.owed.Waive(w.kind(), w.subject(), short(why))
+		e.notJudged(c, w.about(), fmt.Sprintf("What happened to %s after it was last read back is not judged", w), why)
 	default:
 		e.judgeUnread(w, "read_back", why)
 	}
@@ -247,26 +244,41 @@ const readBackTitle = "all that was written is read back"
 func (e *engine) judgeUnread(w *workload, id, why string) {
 	c := e.implicitCheck(w, id, readBackTitle)
 	c.Detail = fmt.Sprintf("%s cannot be read back: %s", w, short(why))
+	e.findings.Add(runfile.Unproven, w.about(), short(why))
 	e.addCheck(c)
-	e.owed.Incur(w.kind(), w.subject(), short(why))
 }
 
 // mayLeaveUnread reports a workload that the file has judged, and has then destroyed or put out of reach on purpose.
-func (e *engine) mayLeaveUnread(ctx context.Context, w *workload) bool {
+func (e *engine) mayLeaveUnread(w *workload) bool {
 	// The verdict on a load covers the deliveries to its groups and its queue, but not what transactions have written.
 	isCovered := w.source != nil && w.source.last != nil && w.family.drain == ""
-	if w.last == nil && !isCovered {
+	isJudged := w.last != nil || isCovered
+	return isJudged && (w.gone != "" || w.isDisturbed && e.expectsOutage(0))
+}
+
+// refusalOutputs have, for each output by which a check can expect a load to be refused, its value if it were not.
+var refusalOutputs = map[string]any{
+	"acked": countMax, "acked_after": countMax, "reached": true, "errors": int64(0), "failed": int64(0),
+	"refused_sends": int64(0), "given_up": int64(0), "refusals": []any{}, "given_up_with": []any{},
+}
+
+// judgeEmpty tells of a workload without an acknowledged record. A step that writes a stream fails for that itself.
+func (e *engine) judgeEmpty(w *workload) {
+	expectsRefusal := func(s runfile.Step) bool {
+		isOfLoad := strings.HasPrefix(s.Use, "load.") && e.workloads.find(loads, s.Inputs["load"]) == w
+		for output, other := range refusalOutputs {
+			if isOfLoad && e.pins(spec.Ref{Step: s.ID, Output: output}, other) {
+				return true
+			}
+		}
 		return false
 	}
-	if w.gone != "" {
-		return true
+	if w.family != loads || slices.ContainsFunc(e.record.Steps, expectsRefusal) {
+		e.remark("No record of %s was acknowledged, so none could be lost.", w)
+		return
 	}
-	if !w.isDisturbed || e.options.Scenario.Short {
-		return false
-	}
-	// A file of the long form may leave its cluster unfit for clients. One that has wiped a partition has lost records.
-	stranded, _ := e.env.Stranded(ctx, w.topics)
-	return !stranded.IsWiped
+	e.unprove(w.about(), "none was acknowledged, so none could be lost",
+		fmt.Sprintf("some, or a step that says so: {load.stop: {load: %s}, expect: acked == 0}", w.name))
 }
 
 // judgeDrain tells of a workload that never got to the end of its input. Its verifier then counts nothing as missing.
@@ -275,12 +287,10 @@ func (e *engine) judgeDrain(ctx context.Context, w *workload) {
 		return
 	}
 	c := e.implicitCheck(w, "processed", "all records are processed at the end")
-	if !e.options.Scenario.Short {
-		e.notJudged(c, fmt.Sprintf("Whether %s would process every record is not judged", w), w.undrained.Error())
-		return
-	}
 	c.Value, c.Observed, c.Detail = false, "false", short(w.undrained.Error())
-	e.judgeMiss(ctx, &c, w.drainBegan)
+	if e.options.Scenario.Short { // A file of the long form has not asked for this criterion, which stays undecided.
+		e.judgeMiss(ctx, &c, w.drainBegan)
+	}
 	e.addCheck(c)
 }
 
@@ -288,31 +298,31 @@ func (e *engine) judgeDrain(ctx context.Context, w *workload) {
 func (w *workload) isEmpty() bool { return w.last["acked"] == int64(0) }
 
 // notJudged says in the verdict that a criterion of the runner was left out.
-func (e *engine) notJudged(c runfile.Check, what, why string) {
+func (e *engine) notJudged(c runfile.Check, about runfile.About, what, why string) {
 	e.skipCheck(c, short(why))
-	e.record.Notes = append(e.record.Notes, what+": "+short(why)+".")
+	e.find(runfile.Noted, about, runfile.Failure{Message: what + ": " + short(why) + ".", Observed: short(why)})
 }
 
-// judgeFindings adds a criterion for each finding of the last read that the file has not judged itself.
-func (e *engine) judgeFindings(w *workload) {
+// judgeTallies adds a criterion for each tally of the last read that the file has not judged itself.
+func (e *engine) judgeTallies(w *workload) {
 	step, isShort := w.verifiers[len(w.verifiers)-1], e.options.Scenario.Short
-	isRead := func(f finding) bool { return e.read[spec.Ref{Step: step.ID, Output: f.output}] }
-	isMissed := func(f finding) bool { return e.missed[spec.Ref{Step: step.ID, Output: f.output}] }
+	isRead := func(f tally) bool { return e.read[spec.Ref{Step: step.ID, Output: f.output}] }
+	isMissed := func(f tally) bool { return e.missed[spec.Ref{Step: step.ID, Output: f.output}] }
 	isReadIn := func(s *spec.Step) bool {
-		return slices.ContainsFunc(w.family.findings, func(f finding) bool {
+		return slices.ContainsFunc(w.family.tallies, func(f tally) bool {
 			return e.read[spec.Ref{Step: s.ID, Output: f.output}]
 		})
 	}
 	hasOwnChecks := isReadIn(step) || w.wasReopened && slices.ContainsFunc(w.verifiers, isReadIn)
-	isFound := func(f finding) bool { return w.last[f.output] != int64(0) }
-	expected := xslices.Filter(w.family.findings, func(f finding) bool { return isFound(f) && e.expects(w, f) })
-	for _, f := range w.family.findings {
+	isFound := func(f tally) bool { return w.last[f.output] != int64(0) }
+	expected := xslices.Filter(w.family.tallies, func(f tally) bool { return isFound(f) && e.expects(w, f) })
+	for _, f := range w.family.tallies {
 		// A file that judges the read in its own way is told only of what it overlooks, or allows.
 		if !isFound(f) && (isRead(f) || isRead(total) || !isShort && hasOwnChecks) {
 			continue
 		}
 		if isFound(f) && (isMissed(f) || isMissed(total)) {
-			e.owed.Incur(w.kind(), w.subject(), "a check of the file does not hold for its "+f.title)
+			e.findings.Add(runfile.Unproven, w.about(), "a check of the file does not hold for its "+f.title)
 			continue
 		}
 		c := e.implicitCheck(w, f.id, f.title)
@@ -324,31 +334,27 @@ func (e *engine) judgeFindings(w *workload) {
 			c.Detail = spec.Format(acked) + " acknowledged"
 		}
 		if why := w.excuse(f, expected, isShort); isFound(f) && why != "" {
-			e.notJudged(c, fmt.Sprintf("Of %s, %s (%s) are not judged", w, f.title, c.Observed), why)
-			e.owed.Waive(w.kind(), f.title+" of "+w.String(), why)
+			about := runfile.About{Kind: w.about().Kind, Subject: f.title + " of " + w.String()}
+			e.notJudged(c, about, fmt.Sprintf("Of %s, %s (%s) are not judged", w, f.title, c.Observed), why)
 			continue
 		}
-		e.addCheck(c)
-		if isFound(f) {
-			e.owed.Fail(w.kind(), w.subject(), c.Observed+" "+f.title)
+		if isFound(f) && f == total && !isShort && w.hasStrangers() {
+			c.Status = runfile.NotEvaluated
+			c.Detail += "; if another program writes to its topics, add: expect: violations == phantom_or_corrupt"
 		}
+		if isFound(f) {
+			e.findings.Add(c.Severity(), w.about(), c.Observed+" "+f.title)
+		}
+		e.addCheck(c)
 	}
 }
 
-// sayWhatWasNotJudged tells in the verdict of a run that has judged nothing.
-func (e *engine) sayWhatWasNotJudged() {
-	isImplicit := func(c runfile.Check) bool { return c.Implicit }
-	refs := slices.Collect(maps.Keys(e.read))
-	hasRecords := slices.ContainsFunc(e.workloads.all, func(w *workload) bool { return !w.isEmpty() })
-	readsCluster := spec.ReadsStep(refs) || hasRecords && slices.ContainsFunc(e.record.Criteria, isImplicit)
-	e.judgesNothing = len(e.record.Criteria) == 0 || !readsCluster
-	if !e.judgesNothing {
-		return
+// findUnconcluded finds the workloads that the ending has not got to.
+func (e *engine) findUnconcluded() {
+	for _, w := range e.workloads.all {
+		isIts := func(f runfile.Finding) bool { return f.About == w.about() }
+		if !w.isFinal && !slices.ContainsFunc(e.findings, isIts) {
+			e.findings.Add(runfile.Unproven, w.about(), "they were not read back after the last step")
+		}
 	}
-	e.record.Notes = append(e.record.Notes,
-		"The run has judged nothing: it had no acknowledged record, and no criterion on a step.")
-	e.record.Failures = append(e.record.Failures, runfile.Failure{
-		Message: "the run has judged nothing", Expected: "a load, an expect, or a criterion that reads a step's output",
-		Observed: "none that was judged", Evidence: e.evidence(), Repro: e.record.Repro,
-	})
 }

@@ -104,21 +104,19 @@ type engine struct {
 	progress
 	workloads       workloads // guarded by mu
 	hasRunOnFailure bool
-	isAfterVerdict  bool // on_failure or always runs
-	judgesNothing   bool
-	failed          bool // a step failed
-	late            bool // it had no time, and the machine or the runner is why
-	expired         bool // the run's deadline has passed
-	envErr          bool // it was the environment
+	isAfterVerdict  bool             // on_failure or always runs
+	findings        runfile.Findings // all that decides the verdict; guarded by mu
+	failed          bool             // a step failed
+	expired         bool             // the run's deadline has passed
+	envErr          bool             // it was the environment
 
-	mode    Pause
-	clock   *clock
-	pauses  int
-	goTo    string   // no pause before this step has been done; "": none
-	left    []string // steps that have not begun
-	retried bool     // a step that failed was done again
-	cut     bool     // ended after options.Until
-	ended   error    // why a pause ended the run
+	mode   Pause
+	clock  *clock
+	pauses int
+	goTo   string   // no pause before this step has been done; "": none
+	left   []string // steps that have not begun
+	cut    bool     // ended after options.Until
+	ended  error    // why a pause ended the run
 
 	hasReachedFrom bool // the step of options.From has had its turn
 
@@ -146,23 +144,23 @@ func Execute(ctx context.Context, options Options) (*runfile.Run, error) {
 		cancel()
 		e.end(ctx, isComplete) // It has bounds of its own: a file's deadline is for the steps that it has.
 		if !isComplete && !e.envErr && ctx.Err() == nil {
-			e.judgeExits(ctx, false)
+			e.blameExits(ctx)
 		}
 		endWatch()
-		e.tellCoverage(ctx, isComplete)
+		e.measureTraffic()
 		e.tellStops()
-		e.tellObligations(isComplete)
+		e.findUnconcluded()
 		e.noteFilledDisk()
 	}
-	judged := e.verdict()
 	if ctx.Err() != nil || e.ended != nil {
-		judged = runfile.Interrupted
+		e.findInterrupt(ctx)
 	}
+	judged := e.findings.Verdict()
 	e.aftermath(ctx, judged)
 	if e.untie != nil {
 		e.untie()
 	}
-	e.finish(ctx, judged)
+	e.finish()
 	return e.record, nil
 }
 

@@ -2,10 +2,12 @@ package run
 
 import (
 	"cmp"
-	"maps"
+	"context"
+	"fmt"
 	"slices"
 	"time"
 
+	"github.com/ister-mq/ister/internal/feature/runfile"
 	"github.com/ister-mq/ister/internal/leaf/xslices"
 	"github.com/ister-mq/ister/scenarios/internal/history"
 	"github.com/ister-mq/ister/scenarios/internal/spec"
@@ -49,13 +51,8 @@ func (e *engine) noteGapsRead(c *spec.Check) {
 			continue
 		}
 		values := e.proven()
-		outputs, isMeasured := values[ref.Step].(map[string]any)
-		allows := func(ms float64) bool {
-			other := maps.Clone(outputs)
-			other[ref.Output] = ms
-			values[ref.Step] = other
-			return holdsIn(c, values)
-		}
+		_, isMeasured := values[ref.Step].(map[string]any)
+		allows := func(ms float64) bool { return holdsIn(c, replaced(values, ref, ms)) }
 		reading := gapReading{kind: kind}
 		if isMeasured && holdsIn(c, values) && !allows(float64(countMax)) && allows(0) {
 			reading.allows = allows
@@ -104,10 +101,11 @@ func (c gapChecks) wouldFail(g verdict.Gap) bool {
 	return len(c.bounds) > 0 && !slices.ContainsFunc(c.bounds, func(b gapReading) bool { return b.allows(g.MS) })
 }
 
-// tellGaps names, for each load, the longest gap that no check has seen, if it would have broken the file's bounds, or
+func (e *engine) findGaps(context.Context) { e.findGapsIn(e.env.Recorder.Live(), e.coverage) }
+
+// findGapsIn finds, for each load, the longest gap that no check has seen, if it would have broken the file's bounds, or
 // if it is long and near no fault.
-func (e *engine) tellGaps(h *history.History, coverage *verdict.Coverage) {
-	const overBound = "That is over the file's bound, which measures another time: see whole_run of load.during"
+func (e *engine) findGapsIn(h *history.History, coverage *verdict.Coverage) {
 	for _, load := range coverage.Loads() {
 		w := e.workloads.find(loads, load) // nil for a stream, and for transactions
 		if w != nil && w.gone != "" {
@@ -117,23 +115,30 @@ func (e *engine) tellGaps(h *history.History, coverage *verdict.Coverage) {
 		isStall := func(g verdict.Gap) bool { return w != nil && g.MS >= stallMinMS && isLive(g) && !isNearOutage(h, g) }
 		checks, gaps := e.gapChecksOf(load, produceGap), coverage.ProduceGaps(load)
 		if g := checks.longestUnseen(gaps, isLive); checks.wouldFail(g) {
-			e.tellGap(g, produceGap, overBound)
+			e.unproveGap(load, g, produceGap, "produce_gap_ms")
 		} else if g := checks.longestUnseen(gaps, isStall); g.MS > 0 {
-			e.tellGap(g, produceGap, "No fault is near that gap, and no bound covers it")
+			e.remark("Not judged: %s. No fault is near that gap, and no bound covers it.", e.describeGap(g, produceGap))
 		}
 		// A reader that a step has stopped leaves its last waits open.
 		wasDelivered := func(g verdict.Gap) bool { return !g.Open }
 		checks = e.gapChecksOf(load, consumeGap)
 		if g := checks.longestUnseen(coverage.ConsumeGaps(load), wasDelivered); checks.wouldFail(g) {
-			e.tellGap(g, consumeGap, overBound)
+			e.unproveGap(load, g, consumeGap, "consume_gap_ms")
 		}
 	}
 }
 
-func (e *engine) tellGap(g verdict.Gap, kind gapKind, why string) {
+func (e *engine) unproveGap(load string, g verdict.Gap, kind gapKind, output string) {
+	e.unprove(runfile.About{Kind: "check", Subject: "the bound on " + output + " of " + load},
+		e.describeGap(g, kind)+", which is over that bound and outside the time that it measures",
+		fmt.Sprintf("a last step that bounds all gaps: {load.during: {load: %s, whole_run: true}, expect: %s < MS}",
+			load, output))
+}
+
+func (e *engine) describeGap(g verdict.Gap, kind gapKind) string {
 	began := time.Since(e.start) - time.Duration(e.env.Recorder.Now()-g.From)
 	where := cmp.Or(nameOfSlot(g.Slot), "a partition")
-	e.notCovered("%s %s for %.0f ms, %.0f s into the run. %s", where, kind, g.MS, began.Seconds(), why)
+	return fmt.Sprintf("%s %s for %.0f ms, %.0f s into the run", where, kind, g.MS, began.Seconds())
 }
 
 // takesBrokersDown are the verbs without an undo after which clients may have to wait for a failover.

@@ -38,8 +38,8 @@ func notesOnRounds(t *testing.T, condition string, stalled, judged int) string {
 		Sends:    []history.Send{{Load: "load", Call: sent, Return: sent + 4*second, Outcome: history.OK}},
 		Receives: []history.Receive{{Load: "load", At: sent + 7*second}},
 	}
-	e.tellGaps(h, verdict.CoverageOf(h))
-	return fmt.Sprint(e.record.Notes)
+	e.findGapsIn(h, verdict.CoverageOf(h))
+	return fmt.Sprint(e.record.Failures)
 }
 
 func TestAGapIsToldExactlyIfABoundWouldFailAndHasNotSeenIt(t *testing.T) {

@@ -150,14 +150,14 @@ func (e *engine) check(out runfile.Check, c *spec.Check, hindered string) runfil
 			fullDisk = e.space.excuseForCheck(c, values, observed, expected)
 		}
 	}
-	doubt, hidesMiss := "", false
+	hollow, hidesMiss := "", false
 	if out.Status == runfile.CheckPass {
-		doubt, hidesMiss = c.Doubt(values)
+		hollow, hidesMiss = c.Doubt(values)
 	}
 	if err != nil {
 		out.Detail = err.Error()
 	} else if hidesMiss {
-		out.Status, out.Detail = runfile.NotEvaluated, "this proves nothing: "+doubt
+		out.Status, out.Detail = runfile.NotEvaluated, "this proves nothing: "+hollow
 	} else if metric := onlyLowerBound(c, out.Status, values); metric != "" {
 		out.Status = runfile.NotEvaluated
 		out.Detail = "this proves nothing: " + metric + " is only a lower bound, since a wait had not ended or none was seen"
@@ -173,10 +173,11 @@ func (e *engine) check(out runfile.Check, c *spec.Check, hindered string) runfil
 	} else if out.Status == runfile.CheckFail && strings.HasPrefix(out.Metric, "(") {
 		out.Detail = valuesRead(c.Reads(), values)
 	}
-	if out.Status == runfile.CheckPass {
-		e.mu.Lock()
-		e.noteHeld(c, out, doubt)
-		e.mu.Unlock()
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.hasChecked = e.hasChecked || hollow == "" && spec.ReadsStep(c.Reads())
+	if hollow != "" && !hidesMiss {
+		e.note(runfile.About{Kind: "check", Subject: "the check " + out.Aspect + "/" + c.ID}, hollow)
 	}
 	if d, ok := out.Value.(time.Duration); ok {
 		out.Value = d.String()
@@ -203,6 +204,17 @@ func holdsIn(c *spec.Check, values spec.Values) bool {
 	observed, observedErr := c.Metric.Eval(values)
 	holds, err := spec.Compare(c.Op, observed, expected)
 	return holds && cmp.Or(expectedErr, observedErr, err) == nil
+}
+
+// replaced is a copy of the values with another one for an output.
+func replaced(values spec.Values, ref spec.Ref, other any) spec.Values {
+	outputs := map[string]any{}
+	measured, _ := values[ref.Step].(map[string]any)
+	maps.Copy(outputs, measured)
+	outputs[ref.Output] = other
+	values = maps.Clone(values)
+	values[ref.Step] = outputs
+	return values
 }
 
 // holdsAsMeant is holdsIn, unless a slip in the check hides a miss.
@@ -280,21 +292,21 @@ func compare(op string, observed, expected any) (runfile.CheckStatus, error) {
 	}
 }
 
-// blame adds a check that did not hold to the failures of the run. The caller holds mu.
+// blame adds the finding of a check. The caller holds mu.
 func (e *engine) blame(c runfile.Check) {
+	// A check without a value is not told where a step has failed or was left out, since that is the reason.
+	isCutShort := e.failed || e.cut || e.ended != nil
+	if c.Status == runfile.CheckPass || c.Status == runfile.NotEvaluated && isCutShort {
+		e.findings.Add(c.Severity(), runfile.About{}, c.Detail)
+		return
+	}
 	f := runfile.Failure{
 		Message: c.Key() + ": " + c.Title, Check: c.Key(),
 		Expected: c.Metric + " " + c.Op + " " + c.Expected, Observed: c.Observed,
-		Evidence: []string{c.Evidence, filepath.Join(e.dir, HistoryFile)}, Repro: e.record.Repro,
+		Evidence: []string{c.Evidence, filepath.Join(e.dir, HistoryFile)},
 	}
 	if c.Detail != "" {
 		f.Observed += " (" + c.Detail + ")"
 	}
-	switch {
-	case c.Status == runfile.CheckFail:
-	case c.Status == runfile.NotEvaluated && !e.failed && !e.cut && e.ended == nil: // with a failed step that is the reason, and is told
-	default:
-		return
-	}
-	e.record.Failures = append(e.record.Failures, f)
+	e.tell(c.Severity(), f)
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/ister-mq/ister/internal/feature/runfile"
@@ -54,6 +55,17 @@ func checksOf(aspects []*spec.Aspect) []*spec.Check {
 	return checks
 }
 
+// conditionsOf has the checks of a file, and each `until` as a check.
+func conditionsOf(s *spec.Scenario) []*spec.Check {
+	conditions := checksOf(s.Aspects)
+	for _, step := range s.AllSteps() {
+		if u := step.Until; u != nil {
+			conditions = append(conditions, &spec.Check{Metric: u.Path, Op: u.Op, Value: u.Value})
+		}
+	}
+	return conditions
+}
+
 // noteShortfalls looks at the outcomes of a step. One that nothing in the file can read fails the step at once. The
 // caller holds mu.
 func (e *engine) noteShortfalls(stage string, s *spec.Step, record *runfile.Step, outputs map[string]any) {
@@ -79,20 +91,22 @@ func (e *engine) noteShortfalls(stage string, s *spec.Step, record *runfile.Step
 
 // fail makes a shortfall a failure of its step. The caller holds mu.
 func (e *engine) fail(no shortfall, record *runfile.Step) {
-	e.failing = append(e.failing, no)
-	if record.Status == runfile.StepFailed { // One reason for each step is enough.
-		return
-	}
-	record.Status, record.Error = runfile.StepFailed, no.observed
 	f := runfile.Failure{
 		Message:  fmt.Sprintf("step %s (%s) did not do its work: %s", no.id, no.step.Use, short(no.observed)),
-		Expected: no.outcome.Expected() + ", or a check that reads " + no.outcome.Output,
-		Observed: short(no.observed), Evidence: e.evidence(), Repro: e.record.Repro,
+		Expected: no.outcome.Expected() + ", or a check that reads " + no.outcome.Output, Observed: short(no.observed),
 	}
+	severity := runfile.StepBroke
 	if no.hindered != "" {
-		f.Message += provesNothing + no.hindered
+		severity, f.Message = runfile.Unproven, f.Message+provesNothing+no.hindered
 	}
-	e.record.Failures = append(e.record.Failures, f)
+	if record.Status == runfile.StepFailed { // One reason for each step is enough.
+		f.Message = ""
+	} else {
+		record.Status, record.Error = runfile.StepFailed, no.observed
+	}
+	if !e.isAfterVerdict {
+		e.tell(severity, f)
+	}
 }
 
 // noteRead notes what a condition has read. Of a step in a loop it has read the latest round.
@@ -129,13 +143,6 @@ func (e *engine) failUnread(ctx context.Context) {
 			}
 		}
 	}
-	isExcused := func(no shortfall) bool { return no.hindered != "" }
-	isCertain := false
-	if slices.ContainsFunc(slices.Concat(e.failing, e.unread), isExcused) {
-		_, isCertain = e.env.Stranded(ctx, e.workloads.liveTopics())
-	}
-	e.mu.Lock()
-	defer e.mu.Unlock()
 	for _, no := range e.unread {
 		for i := len(e.record.Steps) - 1; i >= 0; i-- {
 			if e.record.Steps[i].ID == no.id {
@@ -145,9 +152,23 @@ func (e *engine) failUnread(ctx context.Context) {
 		}
 	}
 	e.unread = nil
-	for i := range e.failing {
-		if isCertain {
-			e.failing[i].hindered = ""
+	if slices.ContainsFunc(e.findings, isExcusedStep) {
+		if _, isStranded := e.env.Stranded(ctx, e.workloads.liveTopics()); isStranded {
+			e.withdrawExcuses() // No machine would have made that partition serve.
+		}
+	}
+}
+
+func isExcusedStep(f runfile.Finding) bool {
+	return f.Severity == runfile.Unproven && f.Check == "" && strings.Contains(f.Message, provesNothing)
+}
+
+// withdrawExcuses makes failed steps of the waits that the machine seemed to have hindered.
+func (e *engine) withdrawExcuses() {
+	for i := range e.findings {
+		if f := &e.findings[i]; isExcusedStep(*f) {
+			f.Severity = runfile.StepBroke
+			f.Message, _, _ = strings.Cut(f.Message, provesNothing)
 		}
 	}
 }

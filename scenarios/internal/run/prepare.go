@@ -147,11 +147,11 @@ func (e *engine) authority() (string, *tls.Config, error) {
 // unfit notes that the environment cannot run this.
 func (e *engine) unfit(err error) bool {
 	e.failed, e.envErr = true, true
-	e.record.Failures = append(e.record.Failures, runfile.Failure{
+	e.tell(runfile.Unfit, runfile.Failure{
 		Message: err.Error(), Observed: err.Error(),
 		Expected: "a machine on which setup " + e.options.Setup.Name() + " works: see " +
 			invocation.Scenario("doctor", "--setup", e.options.Setup.Name()),
-		Evidence: []string{filepath.Join(e.dir, runfile.EventsFile)}, Repro: e.record.Repro,
+		Evidence: []string{filepath.Join(e.dir, runfile.EventsFile)},
 	})
 	return false
 }

@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"fmt"
 
-	"github.com/ister-mq/ister/internal/leaf/obligation"
 	"github.com/ister-mq/ister/scenarios/internal/spec"
+	"github.com/ister-mq/ister/scenarios/internal/verdict"
 )
 
 // progress is what the steps of a run have done so far, beside their outputs.
@@ -15,28 +15,30 @@ type progress struct {
 	unproven map[string]bool       // the steps whose last attempt ended with an error
 	read     map[spec.Ref]bool     // what the conditions that were judged have read
 	missed   map[spec.Ref]bool     // what those of them have read that did not hold
-	owed     obligation.Ledger     // beside the checks
 	lasting  []*lasting            // in the order of their start
 	unread   []shortfall           // the file may yet read them
-	failing  []shortfall           // the file does not read them
 
-	doubts       map[string]weight // by the subject of an obligation
-	tested       weight            // the most that the run has judged
-	hasDisturbed bool              // a fault has taken effect, or a step has disturbed the cluster
+	efforts      []effort // in the order of their first end
+	hasChecked   bool     // a check of the file has read a step, and could have failed
+	hasDisturbed bool     // a fault has taken effect, or a step has disturbed the cluster
 
 	trials      map[string]*trial // by the id of the record
 	gapReadings []gapReading
+	coverage    *verdict.Coverage // of the whole history; nil until the loads have ended
+	tried       []*trial          // those that have disturbed the cluster, with what coverage says of them
 
-	hasChanged   bool   // a step may have left the cluster with work to do
-	hasCancelled bool   // a step has asked to cancel such work
-	hasGivenUp   bool   // the last such step was to wait for that work itself, but its command failed
-	unfinished   string // what was left after its wait
+	hasChanged       bool   // a step may have left the cluster with work to do
+	hasCancelled     bool   // a step has asked to cancel such work
+	hasRunCommand    bool   // a step has run a command of the user, which may have
+	hasFailedCommand bool   // such a step has ended with an exit code other than 0
+	hasGivenUp       bool   // the last such step was to wait for that work itself, but its command failed
+	unfinished       string // what was left after its wait
 }
 
 func newProgress() progress {
 	return progress{
 		rounds: map[string]int{}, skipped: map[*spec.Step]string{}, unproven: map[string]bool{},
-		read: map[spec.Ref]bool{}, missed: map[spec.Ref]bool{}, doubts: map[string]weight{},
+		read: map[spec.Ref]bool{}, missed: map[spec.Ref]bool{},
 		trials: map[string]*trial{},
 	}
 }

@@ -98,9 +98,9 @@ func (e *engine) endsAfter(step *spec.Step) bool {
 		return false
 	}
 	e.cut = true
-	e.record.Failures = append(e.record.Failures, runfile.Failure{
+	e.tell(runfile.Unproven, runfile.Failure{
 		Message: "the run ended after step " + step.ID + ", as --until asked", Expected: "every step of the run",
-		Observed: fmt.Sprintf("%d steps left", len(e.left)), Evidence: e.evidence(), Repro: e.record.Repro,
+		Observed: fmt.Sprintf("%d steps left", len(e.left)),
 	})
 	return true
 }
@@ -160,35 +160,51 @@ func (e *engine) dependsOnlyOnDefaults(step *spec.Step) bool {
 // attempt does a step. Where it fails the run may pause, and be told to do it
 // again.
 func (e *engine) attempt(ctx context.Context, stage string, step *spec.Step) (ok, again bool) {
-	began := time.Now()
+	began, earlier := time.Now(), len(e.findings)
 	failed, err := e.together(ctx, stage, step)
 	if err == nil {
 		return true, false
 	}
-	var unwritten *evidenceError
-	if errors.As(err, &unwritten) {
-		e.record.Failures = append(e.record.Failures, e.unwritable(err))
-	} else {
-		f := e.failureOf(failed, err)
-		if ranOutOfTime(err) {
-			if why, certain := e.excuse(ctx, began); why != "" {
-				e.late = true
-				f.Message += provesNothing + why
-			} else if certain != "" {
-				f.Message += "; " + certain
-			}
-		}
-		e.record.Failures = append(e.record.Failures, f)
-	}
+	severity, f := e.findingOfError(ctx, failed, err, began)
+	e.tell(severity, f)
 	if e.mode != PauseNever && ctx.Err() == nil {
 		order, pauseErr := e.pauseAt(ctx, step, runfile.Pause{Failed: true, Stage: stage, Message: fmt.Sprintf("step %s failed: %v", failed.ID, err)})
 		if pauseErr == nil && order.Do == runfile.DoStep {
-			e.retried = true
+			e.forgiveSince(earlier)
 			return false, true
 		}
 		e.ended = pauseErr
 	}
-	var environment *verb.EnvironmentError
-	e.failed, e.envErr = true, errors.As(err, &environment) || unwritten != nil
+	e.failed, e.envErr = true, severity == runfile.Unfit
 	return false, false
+}
+
+// findingOfError weighs the error of a step that began at a moment.
+func (e *engine) findingOfError(
+	ctx context.Context, failed *spec.Step, err error, began time.Time,
+) (runfile.Severity, runfile.Failure) {
+	if _, isUnwritten := errors.AsType[*evidenceError](err); isUnwritten {
+		return runfile.Unfit, e.unwritable(err)
+	}
+	severity, f := runfile.StepBroke, e.failureOf(failed, err)
+	if ranOutOfTime(err) {
+		if why, certain := e.excuse(ctx, began); why != "" {
+			severity, f.Message = runfile.Unproven, f.Message+provesNothing+why
+		} else if certain != "" {
+			f.Message += "; " + certain
+		}
+	}
+	if _, isEnvironment := errors.AsType[*verb.EnvironmentError](err); isEnvironment {
+		severity = runfile.Unfit
+	}
+	return severity, f
+}
+
+// forgiveSince lowers the findings of a step that is done again. The run can no longer pass, and a violation stays.
+func (e *engine) forgiveSince(first int) {
+	for i := first; i < len(e.findings); i++ {
+		if f := &e.findings[i]; f.Severity == runfile.StepBroke || f.Severity == runfile.Unfit {
+			f.Severity = runfile.Unproven
+		}
+	}
 }

@@ -2,10 +2,12 @@ package run
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"regexp"
 	"time"
 
+	"github.com/ister-mq/ister/internal/feature/runfile"
 	"github.com/ister-mq/ister/scenarios/internal/spec"
 )
 
@@ -48,7 +50,34 @@ func (e *engine) hinderedWait(began time.Time) string {
 // tellStops says in the verdict for how long nobody has watched the cluster.
 func (e *engine) tellStops() {
 	if stopped := e.stoppedSince(e.start); stopped >= stopsToldMin {
-		e.record.Notes = append(e.record.Notes, fmt.Sprintf(
-			"The runner itself was stopped for %s. That time is in no gap, and an outage within it was not seen.", stopped))
+		e.remark("The runner itself was stopped for %s. That time is in no gap, and an outage in it was not seen.", stopped)
+	}
+}
+
+// provesNothing stands between a failure and its excuse.
+const provesNothing = "; this proves nothing: "
+
+// excuse is hindered for a wait that has run out. A busy machine is no excuse while a partition of a workload is
+// stranded, since no machine would have made it serve. certain then says why.
+func (e *engine) excuse(ctx context.Context, began time.Time) (why, certain string) {
+	if why = e.hinderedWait(began); why == "" {
+		return "", ""
+	}
+	if stranded, is := e.env.Stranded(context.WithoutCancel(ctx), e.workloads.liveTopics()); is {
+		return "", stranded.String()
+	}
+	return why, ""
+}
+
+// judgeMiss fills in a criterion of the runner whose wait, which began at a moment, has run out.
+func (e *engine) judgeMiss(ctx context.Context, c *runfile.Check, began time.Time) {
+	why, certain := e.excuse(ctx, began)
+	switch {
+	case why != "":
+		c.Detail += provesNothing + why
+	case certain != "":
+		c.Status, c.Detail = runfile.CheckFail, certain+"; "+c.Detail
+	default:
+		c.Status = runfile.CheckFail
 	}
 }

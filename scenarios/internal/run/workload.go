@@ -6,8 +6,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ister-mq/ister/internal/feature/runfile"
 	"github.com/ister-mq/ister/internal/leaf/names"
-	"github.com/ister-mq/ister/internal/leaf/obligation"
 	"github.com/ister-mq/ister/internal/leaf/xslices"
 	"github.com/ister-mq/ister/scenarios/internal/spec"
 	"github.com/ister-mq/ister/scenarios/internal/verb"
@@ -20,59 +20,59 @@ type family struct {
 	startInput, input string
 	drain             string // the verb that waits before the verifier, if any
 	why               string // the verifier's output that tells the first finding
-	findings          []finding
+	tallies           []tally
 }
 
-// finding is an output of a verifier that has to be 0.
-type finding struct {
+// tally is an output of a verifier that has to be 0.
+type tally struct {
 	output, id, title string
-	// follows says that it can be a consequence of another finding. It is not judged where the file expects that one.
+	// follows says that it can be a consequence of another tally. It is not judged where the file expects that one.
 	follows bool
 }
 
-// total is the finding that counts all others too.
-var total = finding{"violations", "violations", "violations of any kind", true}
+// total is the tally that counts all others too.
+var total = tally{"violations", "violations", "violations of any kind", true}
 
-var recordFindings = []finding{
+var recordTallies = []tally{
 	{"acked_missing", "lost", "acknowledged records lost", false},
 	{"duplicates", "duplicates", "records twice in the log", false},
 	{"order_breaks", "order", "breaks of order", true},
 	total,
 }
 
-var loads = &family{"load", "load.start", "load.verify", "id", "load", "", "first_violation", recordFindings}
+var loads = &family{"load", "load.start", "load.verify", "id", "load", "", "first_violation", recordTallies}
 
-var groups = &family{"the groups of load", "groups.start", "groups.wait", "load", "load", "", "first_back", []finding{
+var groups = &family{"the groups of load", "groups.start", "groups.wait", "load", "load", "", "first_back", []tally{
 	{"commits_back", "commits_back", "commits that went back", false},
 }}
 
 // families are in the order in which their workloads are read back. Those that consume a load come before it.
 var families = []*family{
 	groups,
-	{"the queue of load", "queue.start", "queue.verify", "load", "load", "", "first_error", []finding{
+	{"the queue of load", "queue.start", "queue.verify", "load", "load", "", "first_error", []tally{
 		{"order_errors", "order", "breaks of the order of a key", false},
 		{"dead_letter_errors", "dead_letters", "dead letters that are missing, changed or too early", false},
 	}},
 	{"transactions", "transactions.start", "transactions.verify", "id", "id", "transactions.wait", "first_violation",
-		[]finding{
+		[]tally{
 			{"committed_lost", "lost", "committed entries lost", false},
 			{"processed_twice", "duplicates", "transfers made twice", false},
 			total,
 		}},
-	{"schemas", "schemas.start", "schemas.verify", "", "", "", "first_fault", []finding{
+	{"schemas", "schemas.start", "schemas.verify", "", "", "", "first_fault", []tally{
 		{"missing", "lost", "acknowledged schemas that a broker lacks", false},
 		{"given_twice", "duplicates", "ids given to two schemas", false},
 		{"undeleted", "undeleted", "deleted schemas that a broker has", false},
 		{"stale_reads", "stale", "stale reads", false},
 		{"differing", "differing", "brokers whose registry differs", true},
 	}},
-	{"program", "app.start", "app.verify", "app", "app", "", "summary", []finding{
+	{"program", "app.start", "app.verify", "app", "app", "", "summary", []tally{
 		{"lost", "lost", "inputs without their effect", false},
 		{"duplicated", "duplicates", "inputs with effects too many", false},
 		{"reordered", "order", "effects out of order", false},
 		{"unexpected", "unexpected", "effects that must not be there", false},
 	}},
-	{"stream", "message.produce", "message.compare", "stream", "stream", "", "first_violation", recordFindings},
+	{"stream", "message.produce", "message.compare", "stream", "stream", "", "first_violation", recordTallies},
 	loads,
 }
 
@@ -193,9 +193,6 @@ func (e *engine) noteWorkloads(s *spec.Step, with, out map[string]any) {
 			w.isFinal, w.wasReopened = false, true
 		}
 		w.isDisturbed = w.isDisturbed || s.Verb.Risk == spec.Destructive || reopens
-		if !w.isFinal && !e.isAfterVerdict {
-			e.owed.Incur(w.kind(), w.subject(), "they were not read back after step "+s.ID)
-		}
 	}
 	ws.noteDeletion(s, deleted, now)
 	ws.noteSpecial(s, with, out, len(e.env.Cluster.Brokers()), now)
@@ -203,7 +200,7 @@ func (e *engine) noteWorkloads(s *spec.Step, with, out map[string]any) {
 		ws.all = slices.DeleteFunc(ws.all, func(w *workload) bool {
 			hasArrived := w.family == loads && w.isOver && (w.name == with["before"] || w.name == with["after"])
 			if hasArrived {
-				e.owed.Discharge(w.kind(), w.subject())
+				e.hold(w.about())
 			}
 			return hasArrived
 		})
@@ -216,15 +213,14 @@ func (w *workload) isRepeatable() bool { return w.isRecords() || w.family == gro
 // isRecords reports a load or a stream.
 func (w *workload) isRecords() bool { return w.family == loads || w.family.input == "stream" }
 
-// kind and subject are those of the obligation to read it back.
-func (w *workload) kind() obligation.Kind {
+// about is what a finding on reading it back is about.
+func (w *workload) about() runfile.About {
+	kind := runfile.KindRecords
 	if w.family == groups {
-		return obligation.Offsets
+		kind = "offsets"
 	}
-	return obligation.Records
+	return runfile.About{Kind: kind, Subject: "the " + kind + " of " + w.String()}
 }
-
-func (w *workload) subject() string { return "the " + string(w.kind()) + " of " + w.String() }
 
 // liveTopics are the topics that are written to, and that no step has destroyed.
 func (ws *workloads) liveTopics() (topics []string) {

@@ -2,12 +2,18 @@ package verb
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"github.com/ister-mq/ister/admin/adminv1"
+	"github.com/ister-mq/ister/internal/leaf/sleep"
 	"github.com/ister-mq/ister/internal/leaf/xslices"
 	"github.com/ister-mq/ister/setups"
 )
@@ -19,8 +25,7 @@ const (
 	censusTopicsMax = 50
 )
 
-// Census asks a cluster where the partitions of its users' topics are. Its answers only add to a verdict, so a cluster
-// that does not answer is no error.
+// Census asks a cluster where the partitions of its users' topics are.
 type Census struct{ env *Env }
 
 // CensusOf is for the cluster of a run.
@@ -76,41 +81,109 @@ func (c Census) HoldsNone(ctx context.Context, broker string, topics []string) b
 	return isKnown && !slices.ContainsFunc(held, isAmong)
 }
 
-// Offline names partitions that stay without a leader, apart from those of some topics. Of somebody else's cluster it
-// looks only at the run's topics.
-func (c Census) Offline(ctx context.Context, except []string) (offline []string) {
-	ctx, cancel := context.WithTimeout(ctx, censusWithin)
-	defer cancel()
-	// A broker that has just come back needs a moment to lead again. The last whole look counts.
-	_ = poll(ctx, lookEvery, func() (bool, string, error) {
-		if seen := c.offlineNow(ctx, except); ctx.Err() == nil {
-			offline = seen
-		}
-		return len(offline) == 0, "", nil
-	})
-	return offline
+// Outage is what a Census finds offline.
+type Outage struct {
+	Names []string // such as orders/3
+	// IsStranded says that one of them has no replica on a broker that runs and has its data.
+	IsStranded bool
 }
 
-func (c Census) offlineNow(ctx context.Context, except []string) (offline []string) {
-	_, isBorrowed := setups.As[setups.Borrowed](c.env.Cluster)
-	// The controller takes some seconds to notice a dead leader.
-	isDown := func(node int64) bool {
-		name, isKnown := c.env.NameOf(node)
-		return isKnown && !c.env.runs(name)
+// Offline waits until every partition has a leader, or one can never get any. The last whole look counts, and the error
+// says that there was none. Of somebody else's cluster it looks only at the run's topics.
+func (c Census) Offline(ctx context.Context, within time.Duration) (found Outage, err error) {
+	ctx, cancel := context.WithTimeout(ctx, within)
+	defer cancel()
+	if len(c.env.running()) == 0 {
+		return found, errors.New("no broker runs")
 	}
-	topics, _ := c.topics(ctx, 0)
-	suspects := xslices.Filter(topics, func(t *adminv1.Topic) bool {
-		name := t.GetKafkaName()
-		isMeant := !slices.Contains(except, name) && (!isBorrowed || slices.Contains(c.env.Topics, name))
-		return isMeant && (t.GetOfflinePartitions() > 0 || slices.ContainsFunc(int64s(t.GetLeaders()), isDown))
-	})
-	for _, t := range suspects[:min(len(suspects), censusTopicsMax)] {
-		layout, _ := c.env.layoutOf(ctx, t.GetName())
-		for i, p := range layout.partitions {
-			if p.leader <= 0 || xslices.Count(p.replicas, isDown) == len(p.replicas) {
-				offline = append(offline, fmt.Sprintf("%s/%d", t.GetKafkaName(), i))
-			}
+	for hasLooked := false; ; {
+		seen, lookErr := c.offlineNow(ctx)
+		if lookErr == nil || !hasLooked {
+			found, err, hasLooked = seen, lookErr, lookErr == nil
+		}
+		isSettled := lookErr == nil && (len(seen.Names) == 0 || seen.IsStranded)
+		if isSettled || sleep.For(ctx, lookEvery) != nil {
+			return found, err
 		}
 	}
-	return offline
+}
+
+func (c Census) offlineNow(ctx context.Context) (found Outage, _ error) {
+	ctx, cancel := context.WithTimeout(ctx, clusterLookMax)
+	defer cancel()
+	layouts, err := c.suspects(ctx)
+	if err != nil {
+		return found, err
+	}
+	for _, topic := range slices.Sorted(maps.Keys(layouts)) {
+		for i, p := range layouts[topic].partitions {
+			// The controller takes some seconds to notice a dead leader.
+			if p.leader > 0 && !c.isDown(p.leader) || p.leader == 0 && c.env.kafkaOnly() {
+				continue
+			}
+			found.Names = append(found.Names, fmt.Sprintf("%s/%d", topic, i))
+			found.IsStranded = found.IsStranded || !slices.ContainsFunc(p.replicas, c.mayServe)
+		}
+	}
+	return found, nil
+}
+
+// layoutsOfRun asks by the Kafka protocol for those of the run's topics that exist.
+func (c Census) layoutsOfRun(ctx context.Context) (map[string]topicLayout, error) {
+	if len(c.env.Topics) == 0 {
+		return nil, nil
+	}
+	bootstrap := c.env.withVerdictLogin(c.env.bootstrap())
+	kafka, err := kgo.NewClient(append(bootstrap.Options(), kgo.ClientID("ister-scenario"))...)
+	if err != nil {
+		return nil, err
+	}
+	defer kafka.Close()
+	listed, err := kadm.NewClient(kafka).ListTopics(ctx)
+	layouts := map[string]topicLayout{}
+	for _, name := range c.env.Topics {
+		layouts[name] = layoutOfDetail(listed[name])
+	}
+	return layouts, err
+}
+
+func (c Census) isDown(node int64) bool {
+	name, isKnown := c.env.NameOf(node)
+	return isKnown && !c.env.runs(name)
+}
+
+func (c Census) mayServe(node int64) bool {
+	c.env.mu.Lock()
+	isWiped := slices.Contains(c.env.wiped, node)
+	c.env.mu.Unlock()
+	return !isWiped && !c.isDown(node)
+}
+
+// suspects has the layouts of the topics that may have a partition offline, by their Kafka names.
+func (c Census) suspects(ctx context.Context) (map[string]topicLayout, error) {
+	if _, isBorrowed := setups.As[setups.Borrowed](c.env.Cluster); isBorrowed || c.env.kafkaOnly() {
+		return c.layoutsOfRun(ctx)
+	}
+	layouts := map[string]topicLayout{}
+	admin, done, err := c.env.verdictAdmin()
+	if err != nil {
+		return nil, err
+	}
+	defer done()
+	listed, err := admin.Topics.ListTopics(ctx, &adminv1.ListTopicsRequest{})
+	if err != nil {
+		return nil, err
+	}
+	for _, t := range listed.GetTopics() {
+		isSuspect := t.GetOfflinePartitions() > 0 || slices.ContainsFunc(int64s(t.GetLeaders()), c.isDown)
+		if !isSuspect || len(layouts) == censusTopicsMax {
+			continue
+		}
+		described, err := admin.Topics.DescribeTopic(ctx, &adminv1.DescribeTopicRequest{Name: t.GetName()})
+		if err != nil {
+			return nil, err
+		}
+		layouts[t.GetKafkaName()] = layoutIn(described.GetTopic())
+	}
+	return layouts, nil
 }

@@ -28,6 +28,8 @@ var errNoDigests = errors.New("the controller runs a release without digests")
 type Forks struct {
 	Found   []string // a clause for each broker that differs, or did during the run
 	Unknown string   // why some broker that runs was not compared; "" if all were
+	// IsUnknowable says that it never can be: it has a fault, or runs a release without digests, or the login may not ask.
+	IsUnknowable bool
 }
 
 // HasStarted reports that cluster.start has formed or found the cluster.
@@ -56,11 +58,12 @@ func (e *Env) Forks(ctx context.Context, within time.Duration) (out Forks) {
 	defer cancel()
 	for {
 		response, err := e.compareDigests(ctx)
-		isFinal := isWithheld(err) || errors.Is(err, errNoDigests) || len(e.running()) == 0
+		isUnknowable := isWithheld(err) || errors.Is(err, errNoDigests)
+		isFinal := isUnknowable || len(e.running()) == 0
 		if err == nil {
 			out, isFinal = e.forksIn(response)
 		} else if out.Unknown == "" {
-			out.Unknown = err.Error()
+			out.Unknown, out.IsUnknowable = err.Error(), isUnknowable
 		}
 		if isFinal || sleep.For(ctx, changesEvery) != nil {
 			break
@@ -109,6 +112,7 @@ func (e *Env) forksIn(response *adminv1.VerifyReplicasResponse) (out Forks, isFi
 		mayCatchUp := !strings.Contains(out.Unknown, "release") && (!isKnown || e.isSound(name))
 		isFinal = isFinal && !mayCatchUp
 	}
+	out.IsUnknowable = isFinal && out.Unknown != ""
 	return out, isFinal || len(out.Found) > 0
 }
 

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
+
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/internal/leaf/xslices"
 	"github.com/ister-mq/ister/setups"
@@ -227,8 +229,12 @@ func (e *Env) layoutOnKafka(ctx context.Context, topic string) (layout topicLayo
 		return layout, err
 	}
 	found := all[kafkaName(topic)]
-	for _, p := range found.Partitions.Sorted() {
+	return layoutOfDetail(found), found.Err
+}
+
+func layoutOfDetail(topic kadm.TopicDetail) (layout topicLayout) {
+	for _, p := range topic.Partitions.Sorted() {
 		layout.partitions = append(layout.partitions, partitionPlace{int64(p.Leader), int64s(p.Replicas)})
 	}
-	return layout, found.Err
+	return layout
 }

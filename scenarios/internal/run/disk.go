@@ -1,10 +1,12 @@
 package run
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"reflect"
 	"slices"
+	"strings"
 	"sync"
 
 	"github.com/ister-mq/ister/internal/feature/runfile"
@@ -19,8 +21,12 @@ import (
 // brokerBytes is what a broker takes in a light run: 64 MiB for its metadata, and the rest for its journal and logs.
 const brokerBytes = 72 << 20
 
-// setupsInRunsDir keep the data of Ister's brokers in the run's directory.
-var setupsInRunsDir = []string{"process", "netns"}
+var (
+	// setupsInRunsDir keep the data of their brokers in the run's directory.
+	setupsInRunsDir = []string{"process", "netns", "kafka"}
+	// setupsInVolumes keep it where only the brokers can tell how much room is left.
+	setupsInVolumes = []string{"container", "compose", "kubernetes", "pods"}
+)
 
 // CheckDisk says whether the disk of dir has room for the brokers of some aspects of a scenario. It has no finding if
 // the brokers keep their data elsewhere, or if the file system does not tell its size.
@@ -104,28 +110,51 @@ func (d *diskSpace) shortage() string {
 	return d.lacked
 }
 
-// The outputs that change when brokers refuse writes and take no replicas. An output that is not listed may tell of a
-// violation, and so may a change in the other direction: a full disk explains no acknowledgement too many.
+// diskShortage is the shortage of the run's disk, or else that of a broker's volume. It may ask the cluster, so it is for
+// when something has failed.
+func (e *engine) diskShortage() string {
+	why := e.space.shortage()
+	if why != "" || e.env == nil || !slices.Contains(setupsInVolumes, e.record.Setup) {
+		return why
+	}
+	if e.options.Scenario.LimitsOf(e.options.Aspects).DiskBytes > 0 { // The file fills disks itself.
+		return ""
+	}
+	if full := verb.CensusOf(e.env).FullDisk(context.Background()); full != "" {
+		return "space ran out during the run: " + full + ": free space where the brokers have their volumes"
+	}
+	return ""
+}
+
+// The outputs that change when brokers refuse writes. A change in the other direction may tell of a
+// violation: a full disk explains no acknowledgement too many.
 var (
 	loweredByFullDisk = []string{
 		"sent", "acked", "acked_before", "acked_after", "baseline_records", "reached", "share", "slowest_share",
-		"moves", "replica_moves", "min_leaders", "min_replicas", "balanced", "empty", "removed", "owner_changed",
-		"active_count", "voter_count", "with_leader", "in_sync", "ready",
 	}
 	raisedByFullDisk = []string{
-		"failed", "unknown", "errors", "refused_sends", "given_up", "stalled", "under_replicated", "cv", "replicas_cv",
+		"failed", "unknown", "errors", "refused_sends", "given_up", "stalled",
 	}
-	changedByFullDisk = []string{"leader", "isr", "replicas_after"}
 	// A loss lowers these too, so they are excused only if their step has found no violation.
 	readBackOutputs = []string{"in_log", "received", "offsets"}
 )
 
-// excuseForCheck says why a check that has failed proves nothing, or is "".
-func (d *diskSpace) excuseForCheck(c *spec.Check, values spec.Values, observed, expected any) string {
-	if !fullDiskExplains(c, values, observed, expected) {
+// fullDiskExcuse says why a check that has failed proves nothing, or is "".
+func (e *engine) fullDiskExcuse(c *spec.Check, values spec.Values, observed, expected any) string {
+	readsRecords := slices.ContainsFunc(e.options.Scenario.AllSteps(), func(s *spec.Step) bool {
+		return judgesRecords(s.Use) && slices.ContainsFunc(c.Reads(), func(ref spec.Ref) bool { return ref.Step == s.ID })
+	})
+	if readsRecords && !fullDiskExplains(c, values, observed, expected) {
 		return ""
 	}
-	return d.shortage()
+	return e.diskShortage()
+}
+
+// judgesRecords reports the verbs that count or compare records. A full disk can change what any other one sees.
+func judgesRecords(use string) bool {
+	noun, action, _ := strings.Cut(use, ".")
+	return slices.Contains([]string{"load", "message", "groups", "queue", "transactions", "offsets"}, noun) ||
+		slices.Contains([]string{"verify", "compare", "check", "read", "arrived"}, action)
 }
 
 func fullDiskExplains(c *spec.Check, values spec.Values, observed, expected any) bool {
@@ -154,7 +183,7 @@ func fullDiskExplains(c *spec.Check, values spec.Values, observed, expected any)
 	case slices.Contains(readBackOutputs, name):
 		return !isTooHigh && outputs[total.output] == int64(0)
 	}
-	return slices.Contains(changedByFullDisk, name) || boundsTime(c)
+	return boundsTime(c)
 }
 
 // countsViolations reports an output by which a verifier counts violations.
@@ -170,7 +199,10 @@ func countsViolations(output string) bool {
 // noteFilledDisk names a disk that has filled up under a run that did not pass. A criterion that the disk does not
 // excuse still makes the verdict a FAIL.
 func (e *engine) noteFilledDisk() {
-	if why := e.space.shortage(); why != "" && e.findings.Verdict() != runfile.Pass {
+	if e.findings.Verdict() == runfile.Pass {
+		return
+	}
+	if why := e.diskShortage(); why != "" {
 		e.unfit(errors.New(why))
 	}
 }

@@ -43,6 +43,7 @@ aspects:
       - {id: load, use: load.start, with: {topics: [orders]}}
       - {id: stop, use: load.stop}
       - {id: v, use: load.verify}
+      - {id: a, use: cluster.status}
     criteria: [{id: c, title: a criterion, that: %s}]
 `
 
@@ -58,6 +59,8 @@ func TestAFilledDiskExcusesOnlyWhatItCanCause(t *testing.T) {
 		{"v.failed == 0", "", runfile.Environment},
 		{"v.in_log >= 10", "", runfile.Environment},
 		{"v.produce_gap_ms < 1000", "", runfile.Environment},
+		{"a.offline == 0", "", runfile.Environment},
+		{"a.offline + v.violations == 0", "violations", runfile.Fail},
 		{"v.acked == 0", "", runfile.Fail},
 		{"5 - v.acked >= 5", "", runfile.Fail},
 		{"v.failed >= 10", "", runfile.Fail},
@@ -83,7 +86,7 @@ func TestAFilledDiskExcusesOnlyWhatItCanCause(t *testing.T) {
 		for _, hasFilled := range []bool{true, false} {
 			e := &engine{
 				options: Options{Scenario: scenario, Setup: process.Setup{}}, record: &runfile.Run{},
-				values: spec.Values{"v": outputs}, progress: newProgress(),
+				values: spec.Values{"v": outputs, "a": map[string]any{"offline": int64(1)}}, progress: newProgress(),
 			}
 			hasRoom := !hasFilled
 			e.space.look = func() []setups.Finding { return []setups.Finding{{OK: hasRoom}} }

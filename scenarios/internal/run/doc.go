@@ -44,6 +44,7 @@
 //	sample.go     looks at the cluster and its clients while a run goes on
 //	machine.go    whether other programs leave the run the CPU time it needs
 //	starving.go   whether the run's own threads had to wait for a CPU
+//	saturation.go which missed bounds too few CPUs for the brokers explain
 //	memory.go     the bound on what the runner takes itself
 //	judge.go      guards and criteria, failures
 //	feature.go    steps and checks that a setup lacks a feature for

@@ -146,8 +146,10 @@ func (e *engine) check(out runfile.Check, c *spec.Check, hindered string) runfil
 		if observed, err = c.Metric.Eval(values); err == nil {
 			out.Value, out.Observed = observed, spec.Format(observed)
 			out.Status, err = compare(c.Op, observed, expected)
-			hindered = cmp.Or(e.disk.excuseForCheck(c, observed, expected), hindered)
-			fullDisk = e.space.excuseForCheck(c, values, observed, expected)
+		}
+		if out.Status == runfile.CheckFail {
+			hindered = cmp.Or(e.disk.excuseForCheck(c, observed, expected), hindered, e.saturationExcuse(c, observed, expected))
+			fullDisk = e.fullDiskExcuse(c, values, observed, expected)
 		}
 	}
 	hollow, hidesMiss := "", false

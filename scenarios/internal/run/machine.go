@@ -3,6 +3,7 @@ package run
 import (
 	"context"
 	"fmt"
+	"runtime"
 	"sync"
 	"time"
 
@@ -31,13 +32,15 @@ type cpuTime struct {
 	ours         float64 // the runner and all that it started
 	oursAreKnown bool
 	awake        awake
+	brokers      int // that run
 }
 
 // spell is the time between two looks.
 type spell struct {
-	end          time.Time
-	others, left float64       // shares of the machine's CPU time
-	lost         time.Duration // to the run, which may have starved
+	end           time.Time
+	others, left  float64       // shares of the machine's CPU time
+	lost          time.Duration // to the run, which may have starved
+	cpus, brokers int
 }
 
 // spellOf compares two looks; false: nothing can be said.
@@ -50,7 +53,10 @@ func spellOf(before, after cpuTime) (spell, bool) {
 	// Processes that ended are counted when they were waited for, which can be later.
 	ours := max(0, after.ours-before.ours)
 	others := max(0, total-left-ours)
-	return spell{end: after.at, others: others / total, left: left / total, lost: lostBetween(before, after)}, true
+	return spell{
+		end: after.at, others: others / total, left: left / total, lost: lostBetween(before, after),
+		cpus: runtime.NumCPU(), brokers: after.brokers,
+	}, true
 }
 
 func (s spell) busy() bool { return s.others >= busyOthers && s.left <= busyLeft }
@@ -65,6 +71,7 @@ type machine struct {
 
 	mu     sync.Mutex
 	spells []spell                 // guarded by mu: the busy ones
+	full   []spell                 // guarded by mu: those in which the brokers lacked CPUs, whoever had them
 	over   error                   // guarded by mu: why the runner takes too much itself
 	end    context.CancelCauseFunc // guarded by mu: ends the steps; nil before them
 }
@@ -84,12 +91,21 @@ func (m *machine) run(ctx context.Context) {
 			m.exceeded(err)
 		}
 		after := m.look()
-		if s, known := spellOf(before, after); known && s.busy() {
-			m.mu.Lock()
-			m.spells = append(m.spells, s)
-			m.mu.Unlock()
+		if s, known := spellOf(before, after); known {
+			m.add(s)
 		}
 		before = after
+	}
+}
+
+func (m *machine) add(s spell) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if s.busy() {
+		m.spells = append(m.spells, s)
+	}
+	if s.full() {
+		m.full = append(m.full, s)
 	}
 }
 
@@ -156,6 +172,7 @@ func cpuTimeOf(brokers []setups.Broker) cpuTime {
 		}
 		used, known := cpuSecondsOf(b.PID)
 		now.ours += used
+		now.brokers++
 		now.oursAreKnown = now.oursAreKnown && known
 	}
 	return now

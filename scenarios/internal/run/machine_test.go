@@ -81,7 +81,7 @@ aspects:
 		t.Fatal(err)
 	}
 	for hindered, want := range map[string]runfile.CheckStatus{"": runfile.CheckFail, "the machine was busy": runfile.NotEvaluated} {
-		e := &engine{record: &runfile.Run{}, log: runfile.NewEventLog(&strings.Builder{}, time.Now(), nil), values: spec.Values{"status": map[string]any{"took_ms": 9.0, "active_count": int64(0)}}}
+		e := &engine{options: Options{Scenario: scenario}, record: &runfile.Run{}, log: runfile.NewEventLog(&strings.Builder{}, time.Now(), nil), values: spec.Values{"status": map[string]any{"took_ms": 9.0, "active_count": int64(0)}}}
 		e.progress = newProgress()
 		for _, c := range scenario.Aspects[0].Criteria {
 			e.judgeCheck(e.checkOf("only", c), c, hindered)

@@ -32,14 +32,16 @@ func (e *engine) findOffline(ctx context.Context) {
 		within = impairedWithin
 	}
 	found, err := verb.CensusOf(e.env).Offline(ctx, within)
+	if err == nil && len(found.Names) == 0 {
+		e.hold(aboutLeaders)
+		return
+	}
 	why := fewOf(found.Names) + " offline at the end"
 	if err != nil {
 		why = "the cluster does not say whether any is offline: " + short(err.Error())
 	}
 	line := fmt.Sprintf("{cluster.status: {}, until: offline == %d}", len(found.Names))
 	switch hindered := e.hinderedWait(began); {
-	case err == nil && len(found.Names) == 0:
-		e.hold(aboutLeaders)
 	case e.expectsOutage(len(found.Names)):
 		e.note(aboutLeaders, why+", as the file expects")
 	case err != nil:

@@ -71,7 +71,7 @@ aspects:
 		tookMS  float64
 		excused string
 	}{{0, 1000, ""}, {20, 1500, "time"}, {20, 2445, ""}, {80, 2445, "time late"}, {80, 9000, "late"}} {
-		e := &engine{
+		e := &engine{options: Options{Scenario: scenario},
 			disk:   slowDisk{time.Duration(c.roundMS) * time.Millisecond},
 			values: spec.Values{"status": map[string]any{"took_ms": c.tookMS, "active_count": int64(0)}},
 		}

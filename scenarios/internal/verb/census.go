@@ -81,6 +81,15 @@ func (c Census) HoldsNone(ctx context.Context, broker string, topics []string) b
 	return isKnown && !slices.ContainsFunc(held, isAmong)
 }
 
+// FullDisk is what health says of a broker whose disk is full. It is "" without one, or without an answer.
+func (c Census) FullDisk(ctx context.Context) string {
+	ctx, cancel := context.WithTimeout(ctx, censusWithin)
+	defer cancel()
+	report, _ := clusterHealth(ctx, c.env, none{})
+	full, _ := xslices.Find(report.Named, func(named string) bool { return strings.HasPrefix(named, "DISK_FULL ") })
+	return full
+}
+
 // Outage is what a Census finds offline.
 type Outage struct {
 	Names []string // such as orders/3

@@ -202,6 +202,8 @@ func (e *engine) evidenceLost(err error) {
 		return
 	}
 	e.tell(runfile.Unfit, e.unwritable(err))
+	// That has derived the failures anew, with their secrets. finish tells of a scrubber that does not work.
+	_ = scrubRecord(e.secrets, r)
 	r.Verdict = e.findings.Verdict()
 	r.ExitCode = r.Exit()
 }

@@ -39,7 +39,8 @@ func (e *engine) findExits(ctx context.Context) {
 func (e *engine) blameExits(ctx context.Context) {
 	if unasked := e.unaskedExits(ctx); len(unasked) > 0 {
 		e.withdrawExcuses() // A busy machine ends no broker.
-		e.tell(runfile.Unproven, runfile.Failure{Message: exitsTitle, Expected: "none", Observed: strings.Join(unasked, "; ")})
+		observed := strings.Join(unasked, "; ")
+		e.tell(runfile.Unproven, runfile.Failure{Message: exitsTitle, Expected: "none", Observed: observed})
 	}
 }
 
@@ -128,8 +129,8 @@ func (e *engine) awaitChanges(ctx context.Context) {
 	case e.expectsState(stuckState), e.expectsState(runningState):
 		e.note(aboutChanges, left+"; a condition of the file expects that")
 	default:
-		e.unprove(aboutChanges, left, "every change carried out: allow more time, repeat it, cancel it in a step, or end with "+
-			expectOperation("BLOCKED"))
+		e.unprove(aboutChanges, left,
+			"every change carried out: allow more time, repeat it, cancel it in a step, or end with "+expectOperation("BLOCKED"))
 	}
 }
 

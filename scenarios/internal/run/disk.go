@@ -110,8 +110,8 @@ func (d *diskSpace) shortage() string {
 	return d.lacked
 }
 
-// diskShortage is the shortage of the run's disk, or else that of a broker's volume. It may ask the cluster, so it is for
-// when something has failed.
+// diskShortage is the shortage of the run's disk, or else that of a broker's volume. It may ask the cluster, so it is
+// for when something has failed.
 func (e *engine) diskShortage() string {
 	why := e.space.shortage()
 	if why != "" || e.env == nil || !slices.Contains(setupsInVolumes, e.record.Setup) {

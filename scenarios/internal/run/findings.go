@@ -56,7 +56,8 @@ func (e *engine) remark(format string, args ...any) {
 
 // unprove finds that something was not done or measured. expected has the line by which a file says that it means that.
 func (e *engine) unprove(about runfile.About, why, expected string) {
-	e.find(runfile.Unproven, about, runfile.Failure{Message: about.Subject + ": " + why, Expected: expected, Observed: why})
+	told := runfile.Failure{Message: about.Subject + ": " + why, Expected: expected, Observed: why}
+	e.find(runfile.Unproven, about, told)
 }
 
 // violate finds that the cluster has broken a promise. Reports show that as a criterion.

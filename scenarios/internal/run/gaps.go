@@ -103,8 +103,8 @@ func (c gapChecks) wouldFail(g verdict.Gap) bool {
 
 func (e *engine) findGaps(context.Context) { e.findGapsIn(e.env.Recorder.Live(), e.coverage) }
 
-// findGapsIn finds, for each load, the longest gap that no check has seen, if it would have broken the file's bounds, or
-// if it is long and near no fault.
+// findGapsIn finds, for each load, the longest gap that no check has seen, if it would have broken the file's bounds,
+// or if it is long and near no fault.
 func (e *engine) findGapsIn(h *history.History, coverage *verdict.Coverage) {
 	for _, load := range coverage.Loads() {
 		w := e.workloads.find(loads, load) // nil for a stream, and for transactions

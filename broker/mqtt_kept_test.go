@@ -104,8 +104,8 @@ func (m drawnMessage) sendTo(t *testing.T, b *Broker) (isTaken, isAnswered bool)
 	return isAnswered && (len(body) == 2 || body[2] < 0x80), isAnswered
 }
 
-// Whatever is acknowledged can be read back whole, from its topic or as a dead letter. Where the dead letter topic takes
-// letters, every message with a packet id is answered too, so none of them blocks its device.
+// Whatever is acknowledged can be read back whole, from its topic or as a dead letter. Where the dead letter topic
+// takes letters, every message with a packet id is answered too, so none of them blocks its device.
 func TestMQTTAcknowledgesOnlyWhatItKeeps(t *testing.T) {
 	t.Parallel()
 	for name, letters := range map[string]struct {

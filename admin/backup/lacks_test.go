@@ -54,8 +54,8 @@ func putLacking(t *testing.T, store Store, hour int, only []string, omitted []om
 	})
 }
 
-// A schedule runs while its user's rights and the cluster's state change at random. A backup is pruned exactly when it is
-// beyond --keep and a newer one that stays lacks nothing that it has.
+// A schedule runs while its user's rights and the cluster's state change at random. A backup is pruned exactly when
+// it is beyond --keep and a newer one that stays lacks nothing that it has.
 func TestNoBackupIsDisplacedByOneThatLacksMore(t *testing.T) {
 	for seed := range uint64(200) {
 		random := rand.New(rand.NewPCG(seed, 0))

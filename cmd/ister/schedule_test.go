@@ -60,7 +60,8 @@ func TestScheduleRemovesOnlyItsOwnBackups(t *testing.T) {
 		t.Fatal(err)
 	}
 	ids, err := backup.IDs(t.Context(), store)
-	if err != nil || len(ids) != len(staying)+1 || !slices.Equal(ids[:len(staying)], staying) || slices.Contains(ids, old) {
+	if err != nil || len(ids) != len(staying)+1 || !slices.Equal(ids[:len(staying)], staying) ||
+		slices.Contains(ids, old) {
 		t.Errorf("got %v, %v, expected only %s to be gone", ids, err, old)
 	}
 }

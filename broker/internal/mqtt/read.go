@@ -83,8 +83,8 @@ func (c *session) readBody(ctx context.Context, size int) ([]byte, error) {
 	return body, err
 }
 
-// refusePacket refuses a packet above the limit. The client would resend a PUBLISH for ever unless it gets an answer. In
-// version 5 the answer is a refusal, so the payload is discarded. In version 3.1.1 it can only be a success, so the
+// refusePacket refuses a packet above the limit. The client would resend a PUBLISH for ever unless it gets an answer.
+// In version 5 the answer is a refusal, so the payload is discarded. In version 3.1.1 it can only be a success, so the
 // payload has to be kept.
 func (c *session) refusePacket(ctx context.Context, first byte, size int) error {
 	tooLarge := failf(packetTooLarge, "a packet has %d bytes, expected at most %d (--mqtt-packet-bytes-max)",

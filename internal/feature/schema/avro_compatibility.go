@@ -69,7 +69,8 @@ func (c *avroComparison) types(reader, writer *avroType) (found []difference) {
 	if !c.spend(len(writer.symbols)) {
 		return nil
 	}
-	return slices.Concat(found, logicalDifferences(reader, writer), missingSymbols(reader, writer), c.fields(reader, writer))
+	return slices.Concat(found, logicalDifferences(reader, writer), missingSymbols(reader, writer),
+		c.fields(reader, writer))
 }
 
 func (k avroKind) upper() string { return strings.ToUpper(k.String()) }

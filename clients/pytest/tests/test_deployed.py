@@ -9,6 +9,12 @@ from confluent_kafka.admin import AdminClient, ConfigResource
 from pytest_ister import Cluster, IsterError
 
 
+def test_an_exported_registry_is_replaced(monkeypatch: pytest.MonkeyPatch, request: pytest.FixtureRequest) -> None:
+    monkeypatch.setenv("SCHEMA_REGISTRY_URL", "https://registry.example")
+    cluster = request.getfixturevalue("ister")
+    assert os.environ["SCHEMA_REGISTRY_URL"] == cluster.schema_registry_url
+
+
 @pytest.mark.ister(
     tls_client_cert=True, sasl="SCRAM-SHA-256", topic_configs={"prices": {"cleanup.policy": "compact,delete"}}
 )

@@ -27,6 +27,7 @@ type composeFile struct {
 	supporting []*composeService
 	// replaced are Kafka and its schema registry. leftOut would need them, and are not tested.
 	replaced, leftOut []string
+	volumes           types.Volumes
 	// These match HOST:PORT of the replaced services.
 	broker, registry *regexp.Regexp
 }
@@ -60,11 +61,14 @@ func readCompose(file string, tested []string, copies int) (layout, error) {
 	return l, nil
 }
 
+// composeProject is the project's name while its file is only read.
+const composeProject = "ister"
+
 func loadCompose(file string) (*types.Project, error) {
 	// The library warns of such things as a variable that is not set. Compose repeats that, into the run's log.
 	logrus.SetOutput(io.Discard)
 	options, err := cli.NewProjectOptions([]string{file},
-		cli.WithName("ister"), cli.WithOsEnv, cli.WithEnvFiles(), cli.WithDotEnv)
+		cli.WithName(composeProject), cli.WithOsEnv, cli.WithEnvFiles(), cli.WithDotEnv)
 	if err != nil {
 		return nil, err
 	}
@@ -86,7 +90,7 @@ func layoutOf(project *types.Project, tested []string, copies int) (l layout, er
 	if l.topics, err = parseTopics(own["topics"]); err != nil {
 		return l, err
 	}
-	l.compose = &composeFile{services: slices.Clone(all)}
+	l.compose = &composeFile{services: slices.Clone(all), volumes: project.Volumes}
 	l.compose.sort(slices.DeleteFunc(all, func(s *composeService) bool {
 		return slices.ContainsFunc(l.services, func(t *service) bool { return t.name == s.name })
 	}))
@@ -119,11 +123,16 @@ func forgetLines(node *yaml.Node) {
 }
 
 // override is a second file, which gives the run's own names to the images and containers that the first one names.
-// Without it a build would take the user's tag, and a container of the user's would be in the way.
+// Without it a build would take the user's tag, and a container of the user's would be in the way. It also keeps the
+// services from writing to the user's volumes and directories.
 func (f *composeFile) override(project string) ([]byte, error) {
-	services := map[string]map[string]string{}
+	services := map[string]map[string]any{}
+	volumes := map[string]map[string]any{}
 	for _, s := range f.services {
-		names := map[string]string{}
+		names := map[string]any{}
+		if mounts := f.protect(s, project, volumes); len(mounts) > 0 {
+			names["volumes"] = mounts
+		}
 		if s.Build != nil && s.Image != "" {
 			names["image"] = project + "-" + strings.ToLower(s.name)
 		}
@@ -134,7 +143,35 @@ func (f *composeFile) override(project string) ([]byte, error) {
 			services[s.name] = names
 		}
 	}
-	return yaml.Marshal(map[string]any{"services": services})
+	return yaml.Marshal(map[string]any{"services": services, "volumes": volumes})
+}
+
+// protect returns the mounts that replace the writable ones of a service; Compose merges them by their targets. A
+// directory becomes read-only. A volume becomes an empty one of the run's own, which is added to volumes.
+func (f *composeFile) protect(
+	s *composeService, project string, volumes map[string]map[string]any,
+) (mounts []types.ServiceVolumeConfig) {
+	for _, mount := range s.Volumes {
+		declared, isDeclared := f.volumes[mount.Source]
+		// The loader names a volume that has no name of its own after the project.
+		isOfProject := declared.Name == composeProject+"_"+mount.Source && len(declared.DriverOpts) == 0
+		switch {
+		case mount.ReadOnly:
+			continue
+		case mount.Type == types.VolumeTypeBind:
+			mount.ReadOnly = true
+		case mount.Type == types.VolumeTypeVolume && isDeclared && (bool(declared.External) || !isOfProject):
+			mount.Source = project + "-" + mount.Source
+			volumes[mount.Source] = map[string]any{}
+		default:
+			continue
+		}
+		// Compose replaces variables in this file too.
+		mount.Source = strings.ReplaceAll(mount.Source, "$", "$$")
+		mount.Target = strings.ReplaceAll(mount.Target, "$", "$$")
+		mounts = append(mounts, mount)
+	}
+	return mounts
 }
 
 // composeServices lists them by name, also those of profiles.

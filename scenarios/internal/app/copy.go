@@ -323,7 +323,7 @@ func (r *replica) command(ctx context.Context, grants []grant) *exec.Cmd {
 		cmd = platform.Shell(ctx, expand(s.command[0], quoted(values)))
 	}
 	cmd.Dir = s.dir
-	cmd.Env = slices.Concat(cmd.Environ(), r.app.host.clusterVariables(), stackVariables(r.reportDir()),
+	cmd.Env = slices.Concat(cmd.Environ(), r.app.host.overrides(), stackVariables(r.reportDir()),
 		r.app.variablesOf(grants, values, s.env))
 	return cmd
 }

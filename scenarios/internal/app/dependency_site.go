@@ -43,6 +43,8 @@ func (a *App) openDependencies(ctx context.Context) error {
 		if err := a.openDatabase(ctx, n); err != nil {
 			return &DependencyError{err}
 		}
+	} else {
+		a.tellWithheld()
 	}
 	d.services, d.secrets = n.services, secretsOf(ctx, d.database)
 	d.proxy = dependency.New(dependency.Config{Database: d.database, Services: n.services, Key: n.key})

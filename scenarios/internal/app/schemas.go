@@ -212,10 +212,12 @@ func (a *App) register(
 	return found, nil
 }
 
-// registryEnvironment keeps a registry that the user's environment names, unless the test is told of schemas.
+// registryEnvironment keeps a registry that the user's environment names only on the user's own cluster, and only if
+// the test is told of no schemas. The program would otherwise register its schemas in a real registry.
 func (a *App) registryEnvironment() []string {
 	isTold := a.config.SchemaRegistry != "" || a.config.hasSchemas()
-	if a.registry == "" || os.Getenv(RegistryVariable) != "" && !isTold {
+	isInherited := a.host.IsAttached && os.Getenv(RegistryVariable) != ""
+	if a.registry == "" || isInherited && !isTold {
 		return nil
 	}
 	return []string{RegistryVariable + "=" + a.registry}

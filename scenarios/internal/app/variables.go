@@ -124,7 +124,7 @@ func (a *App) placeholders() map[string]string {
 
 // environment is that of the user's commands.
 func (a *App) environment(values map[string]string) []string {
-	return slices.Concat(os.Environ(), a.host.clusterVariables(), a.variablesOf(a.commandGrants(), values, nil))
+	return slices.Concat(os.Environ(), a.host.overrides(), a.variablesOf(a.commandGrants(), values, nil))
 }
 
 // OwnClusterVariables point `ister` at a cluster that a run has started. They override the user's context and login,
@@ -137,12 +137,34 @@ func OwnClusterVariables(admins []string) []string {
 	}
 }
 
-// clusterVariables has none for an attached cluster, where the user's environment says how to log in.
-func (h Host) clusterVariables() []string {
-	if h.IsAttached {
-		return nil
+// inheritedDatabases are the variables of the runner's environment by which a program would find a real database.
+func inheritedDatabases() []string {
+	return slices.DeleteFunc([]string{"DATABASE_URL", "JDBC_DATABASE_URL"}, func(name string) bool {
+		return os.Getenv(name) == ""
+	})
+}
+
+// overrides keep a process from writing test data where the runner's environment points. A database's variable is
+// emptied and not removed, since a program would fill a missing one from its .env file.
+func (h Host) overrides() (env []string) {
+	for _, name := range inheritedDatabases() {
+		env = append(env, name+"=")
 	}
-	return OwnClusterVariables(h.Admins())
+	if h.IsAttached { // The user's environment says how to log in.
+		return env
+	}
+	return append(env, OwnClusterVariables(h.Admins())...)
+}
+
+// tellWithheld names the databases that the program does not get, since it may fail for lack of them.
+func (a *App) tellWithheld() {
+	for _, name := range inheritedDatabases() {
+		isGiven := slices.ContainsFunc(a.config.Env, func(entry string) bool { return strings.HasPrefix(entry, name+"=") })
+		if !isGiven {
+			a.host.Say(fmt.Sprintf("your %s is not passed on: give --postgres for a database of the test's own, "+
+				"or --env %[1]s=... to write to a real one", name))
+		}
+	}
 }
 
 // takesPort reports whether a service is told its {{port}}.

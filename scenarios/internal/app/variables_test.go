@@ -32,3 +32,22 @@ func TestProcessesInheritTheUsersClusterOnlyIfTheRunIsAttached(t *testing.T) {
 		}
 	}
 }
+
+func TestProcessesInheritNoAddressOfARealStore(t *testing.T) {
+	const ofRun = "http://127.0.0.1:8081"
+	for name, want := range map[string]string{"DATABASE_URL": "", "JDBC_DATABASE_URL": "", RegistryVariable: ofRun} {
+		t.Setenv(name, "exported")
+		for given, want := range map[string]string{"OTHER=1": want, name + "=given": "given"} {
+			a := &App{registry: ofRun, host: Host{Admins: func() []string { return nil }}}
+			a.config.Env = []string{given}
+			r := &replica{app: a, service: &service{command: []string{"program", "argument"}}}
+			for what, cmd := range map[string]*exec.Cmd{
+				"a copy": r.command(t.Context(), a.sharedGrants()), "a command": {Env: a.environment(nil)},
+			} {
+				if !slices.Contains(cmd.Environ(), name+"="+want) {
+					t.Errorf("with --env %s, %s does not have %s=%s", given, what, name, want)
+				}
+			}
+		}
+	}
+}

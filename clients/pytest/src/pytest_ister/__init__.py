@@ -10,7 +10,6 @@ To share a cluster, yield a `Cluster` from a fixture of a wider scope.
 PYTEST_DONT_REWRITE: `autoload` imports this module before pytest asks for it, and pytest would warn of that.
 """
 
-import os
 from collections.abc import Iterator
 
 import pytest
@@ -33,6 +32,5 @@ def ister(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> It
     with Cluster(*marker.args, **marker.kwargs) if marker else Cluster() as cluster:
         for name, value in cluster.environment.items():
             monkeypatch.setenv(name, value)
-        if "SCHEMA_REGISTRY_URL" not in os.environ:  # The tests may have a registry of their own.
-            monkeypatch.setenv("SCHEMA_REGISTRY_URL", cluster.schema_registry_url)
+        monkeypatch.setenv("SCHEMA_REGISTRY_URL", cluster.schema_registry_url)
         yield cluster

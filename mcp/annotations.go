@@ -11,8 +11,11 @@ import (
 // of the usual call.
 
 // sometimesDestructive are tools without a destructive risk that can destroy something all the same: a run on the
-// user's cluster, a kept cluster, or a file. --no-destructive leaves them only what is contained or new.
-var sometimesDestructive = []string{startName, "scenario_step", "scenario_resume", "scenario_stop", writeName}
+// user's cluster, a kept cluster, a file, or the value of a key. --no-destructive leaves them only what is contained or
+// new.
+var sometimesDestructive = []string{
+	startName, "scenario_step", "scenario_resume", "scenario_stop", writeName, recordsWriteName,
+}
 
 // commandRunners can have a program run that reaches anything, if the server allows commands.
 var commandRunners = []string{startName, "scenario_step", "scenario_resume", callName}
@@ -32,6 +35,9 @@ func (c Config) fitted(row tool) tool {
 	row.arguments = slices.Clip(row.arguments)
 	if row.name == startName && row.mayDestroy {
 		row.doc += " With setup attach it runs on the user's cluster; that, and a command, need a plan_id."
+		row.arguments = append(row.arguments, planArgument)
+	}
+	if row.name == recordsWriteName && row.mayDestroy {
 		row.arguments = append(row.arguments, planArgument)
 	}
 	if c.ClusterTokens { // Runs are on this machine, to which such a token gives no right.

@@ -60,10 +60,7 @@ func (s *Server) attachment(ctx context.Context) (*attachment, error) {
 	if err != nil {
 		return nil, err
 	}
-	token := s.config.Token
-	if who, err := s.admin.Access.GetAccess(ctx, &adminv1.GetAccessRequest{}); err == nil && !who.GetEnabled() {
-		token = "" // Kafka's port of an open cluster may not know it.
-	}
+	token := s.config.client().CurrentToken() // The runner finds out whether Kafka's port takes it.
 	// The empty values replace a login in this process's environment, which may be that of another cluster.
 	out := &attachment{env: []string{client.TokenVariable + "=" + token, client.CAVariable + "=", client.CertificateVariable + "="}}
 	out.env = append(out.env, s.config.loginFiles...)
@@ -78,12 +75,12 @@ func (s *Server) attachment(ctx context.Context) (*attachment, error) {
 	return out, nil
 }
 
-// withScheme keeps TLS for an address where no file of the login asks for it.
+// withScheme keeps TLS for an address where no file of the login asks for it, and the consent to go without.
 func (s *Server) withScheme(address string) string {
 	if s.config.TLS != nil && len(s.config.loginFiles) == 0 && !strings.Contains(address, "://") {
 		return "https://" + address
 	}
-	return address
+	return s.config.client().Endpoint(address)
 }
 
 // attachmentFor is the cluster of a run of these steps.

@@ -24,7 +24,7 @@ var commandsWithoutTool = []struct {
 	{tombstoneCommand, regexp.MustCompile(`\b(?:tombstones?|(?:erase|delete|remove) (?:a |the |one )?key)\b`)},
 }
 
-// A tombstone deletes, which records_write promises not to do.
+// A tombstone deletes, which records_write does not do.
 const (
 	tombstoneCommand = "produce TOPIC --key KEY --tombstone"
 	tombstoneAdvice  = "no tool writes a tombstone; pipe an empty line into `ister " + tombstoneCommand + "`"

@@ -65,7 +65,8 @@ With --cluster-tokens each caller shows a token of the cluster instead, and may 
 		Args: cobra.NoArgs, SilenceUsage: true,
 		RunE: func(c *cobra.Command, _ []string) error { return f.run(c) },
 	}
-	c.Flags().StringVar(&f.http, "http", "", "serve HTTP on this address instead of stdio; a bare port is of the loopback interface")
+	c.Flags().StringVar(&f.http, "http", "",
+		"serve HTTP on this address instead of stdio; a bare port is of the loopback interface, and any other interface needs http://")
 	c.Flags().StringVar(&f.tokenFile, "token-file", "", "file with the bearer token for --http (default: "+TokenVariable+")")
 	c.Flags().BoolVar(&f.clusterTokens, "cluster-tokens", false,
 		"with --http: callers show their own tokens of the cluster and act as those users; no scenario tools")
@@ -175,22 +176,35 @@ func (f *flags) run(c *cobra.Command) error {
 	if err := options.check(config); err != nil {
 		return err
 	}
-	address := f.http
-	if !strings.Contains(address, ":") {
-		address = "127.0.0.1:" + address
-	}
-	if strings.HasPrefix(address, ":") {
-		return fmt.Errorf("--http %s: name the interface, such as 127.0.0.1%s", f.http, address)
+	address, err := listenAddress(f.http)
+	if err != nil {
+		return err
 	}
 	listener, err := net.Listen("tcp", address)
 	if err != nil {
 		return fmt.Errorf("listen: %w", err)
 	}
-	if host, _, _ := net.SplitHostPort(listener.Addr().String()); !isLoopback(host) {
-		config.Warn("this listens beyond the loopback interface without encryption: put a TLS proxy in front of it")
-	}
 	fmt.Fprintf(c.ErrOrStderr(), "mcp serves http://%s%s\n", listener.Addr(), Path)
 	return s.serveHTTP(c.Context(), listener, options)
+}
+
+// listenAddress reads --http. Tokens arrive without TLS, so an address that other machines reach has to say http://.
+func listenAddress(given string) (string, error) {
+	address, saysHTTP := strings.CutPrefix(given, "http://")
+	if !strings.Contains(address, ":") {
+		address = "127.0.0.1:" + address
+	}
+	host, _, err := net.SplitHostPort(address)
+	switch {
+	case err != nil:
+		return "", fmt.Errorf("--http: got %s, expected PORT, HOST:PORT or http://HOST:PORT", given)
+	case host == "":
+		return "", fmt.Errorf("--http %s: name the interface, such as 127.0.0.1%s", given, address)
+	case !saysHTTP && !isLoopback(host):
+		return "", fmt.Errorf("--http %s would take tokens from other machines unencrypted: listen on 127.0.0.1 behind a "+
+			"TLS proxy, or on a trusted network write http://%[1]s", given)
+	}
+	return address, nil
 }
 
 // config turns flags into a Config, and opens the audit log.
@@ -222,7 +236,7 @@ func (f *flags) config(c *cobra.Command) (Config, func(), error) {
 	config := Config{
 		Filter: Filter{f.toolsets, f.readOnly, f.noDestructive, f.allowCommands}, Endpoints: login.Endpoints, TLS: login.TLS, Token: login.Token, RunsDir: f.runsDir, Runner: runner, Warn: warn, Version: version(c),
 		ClusterTokens: f.clusterTokens, KafkaBrokers: f.kafkaBrokers, KafkaCommandConfig: f.commandConfig,
-		NoElicitation: f.noElicitation, loginFiles: loginFiles(as.CAFile, as.CertificateFile),
+		NoElicitation: f.noElicitation, given: login, loginFiles: loginFiles(as.CAFile, as.CertificateFile),
 	}
 	switch f.auditLog {
 	case "":

@@ -29,6 +29,7 @@
 //	callers.go        bearer tokens: the one of the server, or those of the cluster
 //	server.go         Config, New, what happens around every call
 //	requests.go       what is refused before a tool is called
+//	batch.go          JSON-RPC batches, for the one revision that has them
 //	table.go          the type of a row of the table, risks, filters
 //	toolsets.go       toolsets, and switching them on
 //	listing.go        the fixed list; what each revision's clients see and are sent to

@@ -16,6 +16,8 @@ import (
 	"time"
 
 	"github.com/mark3labs/mcp-go/server"
+
+	"github.com/ister-mq/ister/internal/leaf/userinput"
 )
 
 const (
@@ -42,6 +44,9 @@ type HTTPOptions struct {
 }
 
 func (o HTTPOptions) check(c Config) error {
+	if err := userinput.CheckSecret(o.Token); !c.ClusterTokens && err != nil {
+		return fmt.Errorf("the bearer token for HTTP: %w; check --token-file, or what sets %s", err, TokenVariable)
+	}
 	if !c.ClusterTokens && len(o.Token) < tokenMin {
 		return fmt.Errorf("HTTP needs a bearer token of at least %d bytes, got %d: give --token-file, or set %s", tokenMin, len(o.Token), TokenVariable)
 	}
@@ -99,12 +104,9 @@ func (s *Server) Handler(o HTTPOptions) (http.Handler, error) {
 		case r.URL.Path != Path:
 			http.NotFound(w, r)
 			return
-		case r.Method == http.MethodPost:
-			if refusal := s.refusal("http "+r.RemoteAddr, body); refusal != nil {
-				w.Header().Set("Content-Type", mimeJSON)
-				_, _ = w.Write(refusal) // the client has gone
-				return
-			}
+		case r.Method == http.MethodPost && isBatch(body):
+			clients.serveBatch(w, r.WithContext(context.WithValue(ctx, remoteKey{}, r.RemoteAddr)), body, s.mcp)
+			return
 		}
 		r.Body = io.NopCloser(bytes.NewReader(body))
 		clients.serve(w, r.WithContext(ctx), body)

@@ -20,8 +20,10 @@ type envelope struct {
 		ClientInfo struct {
 			Name string `json:"name"`
 		} `json:"clientInfo"` // of the handshake
-		Capabilities protocol.ClientCapabilities `json:"capabilities"` // of the handshake
-		Task         *struct{}                   `json:"task"`         // of a call that is to be a task
+		Capabilities    protocol.ClientCapabilities `json:"capabilities"`    // of the handshake
+		ProtocolVersion string                      `json:"protocolVersion"` // of the handshake
+		Meta            *protocol.Meta              `json:"_meta"`
+		Task            *struct{}                   `json:"task"` // of a call that is to be a task
 	} `json:"params"`
 }
 

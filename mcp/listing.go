@@ -70,6 +70,7 @@ func (s *Server) forClient(ctx context.Context) *Server {
 func (s *Server) hooks() *server.Hooks {
 	hooks := &server.Hooks{}
 	hooks.AddAfterListTools(s.afterListTools)
+	hooks.AddBeforeCallTool(s.routeUnknown)
 	hooks.AddBeforeCallTool(s.routeUnlisted)
 	hooks.AddBeforeCallTool(boundTask)
 	hooks.AddAfterCallTool(s.tasks.afterCall)
@@ -105,7 +106,7 @@ func (s *Server) toolsAfter(cursor protocol.Cursor) (page []protocol.Tool, next 
 	ranks := s.ranks()
 	compare := func(a, b string) int { return cmp.Or(cmp.Compare(ranks[a], ranks[b]), cmp.Compare(a, b)) }
 	for name, entry := range s.mcp.ListTools() {
-		if cursor == "" || compare(name, string(last)) > 0 {
+		if name != unknownName && (cursor == "" || compare(name, string(last)) > 0) {
 			page = append(page, entry.Tool)
 		}
 	}

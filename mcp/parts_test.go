@@ -70,7 +70,7 @@ func TestTheFirst40ToolsRunAndFindWhateverIsSwitchedOn(t *testing.T) {
 			}
 		}
 		distinct := slices.Compact(slices.Sorted(slices.Values(names)))
-		if on := len(s.mcp.ListTools()); len(names) != on || len(distinct) != on {
+		if on := len(s.tools); len(names) != on || len(distinct) != on {
 			t.Errorf("with %s, the pages have %d tools, %d distinct, of %d", toolset, len(names), len(distinct), on)
 		}
 	}

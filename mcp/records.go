@@ -16,11 +16,13 @@ import (
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/client"
+	"github.com/ister-mq/ister/internal/feature/kafkalogin"
 	"github.com/ister-mq/ister/internal/feature/records"
 	"github.com/ister-mq/ister/internal/leaf/text"
 )
 
 const (
+	recordsWriteName = "records_write"
 	// payloadMax bounds a key or a value that is written.
 	payloadMax = 64 << 10
 	// pageBytes bounds the records of one result. They share it, so one record alone is shown in more detail.
@@ -54,7 +56,7 @@ type writtenRecords struct {
 }
 
 func recordTools() []tool {
-	partition := argument{name: "partition", kind: kindInteger, doc: "one partition; left out: any", max: nodeIDMax}
+	partition := argument{name: "partition", kind: kindInteger, doc: "left out: any", max: nodeIDMax}
 	return []tool{
 		{
 			name: "records_read", title: "Read records", toolset: toolsetTopics, risk: ReadOnly,
@@ -62,26 +64,26 @@ func recordTools() []tool {
 			arguments: []argument{
 				topicArgument, partition,
 				{name: "from", kind: kindString, doc: "latest (default), earliest, an offset or a time"},
-				{name: "contains", kind: kindString, doc: "text in key, value or header"},
+				{name: "contains", kind: kindString, doc: "in key, value or header"},
 				{name: "limit", kind: kindInteger, doc: "records at most", min: 1, max: limitMax, fallback: int64(10)},
 				{name: "cursor", kind: kindString, doc: cursorArgument.doc, pattern: `^[0-9]{1,9}:[0-9]{1,18}$`},
 			},
 			result: typeSchema[readRecords](), run: readTopic,
 		},
 		{
-			name: "records_write", title: "Write records", toolset: toolsetTopics, risk: Additive,
-			doc: "Produce one record for each value, with acks=all.",
+			name: recordsWriteName, title: "Write records", toolset: toolsetTopics, risk: Additive,
+			doc: "Produce a record per value, with acks=all.",
 			arguments: []argument{
 				topicArgument, partition,
 				{
-					name: "values", kind: kindStrings, doc: "one for each record", required: true,
+					name: "values", kind: kindStrings, doc: "one per record", required: true,
 					bytesMax: payloadMax, mayBeEmpty: true, isDocument: true, nullAdvice: tombstoneAdvice,
 				},
 				{
-					name: "keys", kind: kindStrings, doc: "one for all, or one for each",
+					name: "keys", kind: kindStrings, doc: "one for all, or one each",
 					bytesMax: payloadMax, isDocument: true,
 				},
-				{name: "headers", kind: kindMap, doc: "of every record"},
+				{name: "headers", kind: kindMap, doc: "of all records"},
 				{name: "schema", kind: kindString, doc: "encode JSON values: latest, id or subject"},
 			},
 			result: typeSchema[writtenRecords](), run: writeTopic,
@@ -117,14 +119,9 @@ func (s *Server) onKafka(ctx context.Context, in input, action string) (*adminv1
 		}
 		seed = status.GetSelfEndpoints().GetKafka()
 	}
-	options := []kgo.Opt{kgo.SeedBrokers(seed), kgo.ClientID("ister-mcp")}
-	if login.TLS != nil {
-		options = append(options, kgo.DialTLSConfig(login.TLS))
-	}
-	if mechanism, ok := login.KafkaSASL(); ok && who.GetEnabled() {
-		options = append(options, kgo.SASL(mechanism))
-	}
-	return topic, options, nil
+	kafka := kafkalogin.Login{Brokers: []string{seed}, TLS: login.TLS, Dial: login.Dial}
+	kafka.SASL, _ = login.ForKafka(who).KafkaSASL()
+	return topic, kafka.Options(kgo.ClientID("ister-mcp")), nil
 }
 
 // mayFromAnywhere keeps an ACL for this machine's address from serving a remote caller: Kafka's port sees only ours.
@@ -284,6 +281,9 @@ func writeTopic(ctx context.Context, s *Server, in input) (*answer, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := s.mayReplaceKeys(in, topic); err != nil {
+		return nil, err
+	}
 	if in.values["partition"] != nil {
 		options = append(options, kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	}
@@ -320,6 +320,30 @@ func writeTopic(ctx context.Context, s *Server, in input) (*answer, error) {
 		body: out, summary: fmt.Sprintf("Wrote %s to %s", plural(len(batch), "record", "records"), out.Topic),
 		next: []step{{"records_read", map[string]any{"name": out.Topic}, "shows the newest records"}},
 	}, nil
+}
+
+// mayReplaceKeys guards a compacted topic, where a record destroys the earlier ones with its key. Whether there are any
+// is not looked up, since another producer may write one at any moment.
+func (s *Server) mayReplaceKeys(in input, topic *adminv1.Topic) error {
+	keys := slices.Compact(slices.Sorted(slices.Values(in.texts("keys"))))
+	policy := cmp.Or(topic.GetConfig()["cleanup.policy"], topic.GetInherited().GetConfig()["cleanup.policy"])
+	if len(keys) == 0 || !strings.Contains(policy, "compact") {
+		return nil
+	}
+	why := topic.GetName() + " is compacted, so a record replaces the value of its key for good; nothing was written"
+	if s.config.Filter.NoDestructive {
+		return invalid(why+", since this server was started with --no-destructive", topic.GetName(),
+			"a topic that is not compacted")
+	}
+	now := &effect{
+		what:    map[string]any{"topic": topic.GetName(), "topic_id": topic.GetTopicId(), "keys": len(keys)},
+		summary: fmt.Sprintf("any earlier value of %s in %s is replaced", plural(len(keys), "key", "keys"), topic.GetName()),
+	}
+	err := s.plans.held(in, in, now, why)
+	if f, ok := errors.AsType[*failure](err); ok && len(mustJSON(f)) > ResultMax {
+		f.Fix, f.Advice = nil, "call again with the same arguments, and the plan_id of a plan" // It would be cut.
+	}
+	return err
 }
 
 // writeFailure names the records that were not acknowledged: the same call again would write the others twice.

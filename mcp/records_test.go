@@ -22,9 +22,10 @@ import (
 type withKafka struct {
 	adminv1connect.UnimplementedTopicsServiceHandler
 	adminv1connect.UnimplementedAccessServiceHandler
-	kafka, url string
-	guarded    bool
-	fake       *kfake.Cluster
+	kafka, url     string
+	guarded        bool
+	own, inherited map[string]string // settings of the topic; set before the first call
+	fake           *kfake.Cluster
 }
 
 func newWithKafka(t *testing.T, guarded bool, options ...kfake.Opt) *withKafka {
@@ -41,7 +42,8 @@ func newWithKafka(t *testing.T, guarded bool, options ...kfake.Opt) *withKafka {
 
 func (c *withKafka) DescribeTopic(context.Context,
 	*adminv1.DescribeTopicRequest) (*adminv1.DescribeTopicResponse, error) {
-	topic := &adminv1.Topic{Name: "/default/orders", KafkaName: "orders", PartitionCount: 2}
+	topic := &adminv1.Topic{Name: "/default/orders", KafkaName: "orders", PartitionCount: 2, Config: c.own}
+	topic.Inherited = &adminv1.InheritedConfig{Config: c.inherited}
 	return &adminv1.DescribeTopicResponse{Topic: topic}, nil
 }
 
@@ -88,6 +90,41 @@ func TestRecordsAreWrittenAndReadBack(t *testing.T) {
 		for _, args := range wrong {
 			args["name"] = "orders"
 			c.fails(tool, args, codeInvalidArgument)
+		}
+	}
+}
+
+func TestAKeyOfACompactedTopicIsReplacedOnlyAfterAPlan(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		own, inherited string
+		isCompacted    bool
+	}{
+		{"", "", false}, {"delete", "compact", false},
+		{"compact", "", true}, {"compact,delete", "", true}, {"", "compact", true},
+	} {
+		for _, isCareful := range []bool{false, true} {
+			cluster := newWithKafka(t, false)
+			cluster.own = map[string]string{"cleanup.policy": c.own}
+			cluster.inherited = map[string]string{"cleanup.policy": c.inherited}
+			s := newTestServer(t, func(c *Config) { c.Endpoints, c.Filter.NoDestructive = []string{cluster.url}, isCareful })
+			agent, _ := overPipes(t, s, revisions[1])
+			args := map[string]any{"name": "orders", "partition": 0, "keys": []string{"k"}, "values": []string{"v"}}
+			switch {
+			case c.isCompacted && isCareful:
+				agent.fails(recordsWriteName, args, codeInvalidArgument)
+				if got := agent.ok("records_read", map[string]any{"name": "orders"})["records"]; fmt.Sprint(got) != "[]" {
+					t.Errorf("%+v: the topic has %v", c, got)
+				}
+				continue
+			case c.isCompacted:
+				_, args = fixIn(agent.fails(recordsWriteName, args, codePlanRequired))
+				other := map[string]any{"name": "orders", "keys": "l", "values": "v", "plan_id": args["plan_id"]}
+				agent.fails(recordsWriteName, other, codePlanArguments)
+			}
+			if got := fmt.Sprint(agent.ok(recordsWriteName, args)["written"]); got != "[0:0]" {
+				t.Errorf("%+v: wrote %s, expected the first record of the topic", c, got)
+			}
 		}
 	}
 }

@@ -1,38 +1,39 @@
 package mcp
 
 import (
-	"bytes"
+	"context"
 	"encoding/json"
+	"errors"
 
 	protocol "github.com/mark3labs/mcp-go/mcp"
+	"github.com/mark3labs/mcp-go/server"
 )
 
-// refusal answers a message that the library would refuse without saying what to do: a batch, and a call of a tool that
-// the server does not have. nil: it is neither.
-func (s *Server) refusal(from string, raw []byte) []byte {
-	if bytes.HasPrefix(bytes.TrimSpace(raw), []byte("[")) {
-		return refusedRequest(nil, -32600, "batches are not part of this protocol: send one request at a time", nil)
+// unknownName is the tool that gets the calls of tools which the server does not have. No list shows it. The library
+// has thus made all checks of the request's revision before such a call is refused, and chooses the HTTP status.
+const unknownName = "unknown"
+
+// routeUnknown sends a call of a tool that the server does not have to refuseUnknown, with the name as its arguments.
+func (s *Server) routeUnknown(_ context.Context, _ any, r *protocol.CallToolRequest) {
+	name := r.Params.Name
+	if s.lists(name) || s.reachesAll() && s.find(name) != nil {
+		return
 	}
-	var call struct {
-		ID     json.RawMessage `json:"id"` // with all its digits
-		Method string          `json:"method"`
-		Params struct {
-			Name string `json:"name"`
-		} `json:"params"`
-	}
-	if json.Unmarshal(raw, &call) != nil || len(call.ID) == 0 || string(call.ID) == "null" {
-		return nil
-	}
-	name := call.Params.Name
-	if call.Method != string(protocol.MethodToolsCall) || s.lists(name) || s.reachesAll() && s.find(name) != nil {
-		return nil
-	}
-	f := s.unknownTool(name)
-	s.audit.write(entry{At: s.config.Now().UTC(), Actor: from, Tool: abridge(name), Args: map[string]any{}, Outcome: "error", Code: f.Code})
-	return refusedRequest(call.ID, protocol.INVALID_PARAMS, f.Message, f)
+	r.Params.Name, r.Params.Arguments, r.Params.Task = unknownName, name, nil
 }
 
-// clientMistake is an error of a resource or a prompt that the library reports with this code, not as an internal one.
+// refuseUnknown gives the error of the protocol, with what to do, which the library's own does not say.
+func (s *Server) refuseUnknown(ctx context.Context, r protocol.CallToolRequest) (*protocol.CallToolResult, error) {
+	name, _ := r.Params.Arguments.(string)
+	f := s.unknownTool(name)
+	s.audit.write(entry{
+		At: s.config.Now().UTC(), Actor: actor(ctx), Tool: abridge(name), Args: map[string]any{},
+		Outcome: "error", Code: f.Code,
+	})
+	return nil, server.NewHandlerError(clientMistake{errors.New(f.Message), protocol.INVALID_PARAMS, f})
+}
+
+// clientMistake is an error of a handler that the library reports with this code, not as an internal one.
 type clientMistake struct {
 	error
 	code int

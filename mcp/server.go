@@ -59,6 +59,8 @@ type Config struct {
 	// Now is the clock; nil: the system's.
 	Now func() time.Time
 
+	// given is the rest of the login: whether it may go without TLS, and the file that renews its token.
+	given client.Options
 	// loginFiles are the variables with which a runner finds the files of TLS; see attach.go.
 	loginFiles []string
 	// checkResults holds results to their schemas; for tests, since a change
@@ -67,7 +69,8 @@ type Config struct {
 }
 
 func (c Config) client() client.Options {
-	o := client.Options{Endpoints: c.Endpoints, TLS: c.TLS, Token: c.Token, Actor: actorName}
+	o := c.given.Login(c.TLS, c.Token)
+	o.Endpoints, o.Actor = c.Endpoints, actorName
 	if c.ClusterTokens {
 		return withoutLogin(o)
 	}
@@ -151,6 +154,7 @@ func New(config Config) (*Server, error) {
 		return nil, fmt.Errorf("find the runs directory: %w", err)
 	}
 	config.RunsDir = runsDir
+	config.given.Cleartext = client.SaysHTTP(config.Endpoints)
 	admin, err := newAdmin(config)
 	if err != nil {
 		return nil, err
@@ -189,6 +193,7 @@ func New(config Config) (*Server, error) {
 		serving = append(serving, server.WithOutputSchemaValidation())
 	}
 	s.mcp = server.NewMCPServer("ister", config.Version, serving...)
+	s.mcp.AddTool(protocol.NewTool(unknownName), s.refuseUnknown)
 	if err := s.addTools(); err != nil {
 		return nil, err
 	}

@@ -89,6 +89,7 @@ type dialogue struct {
 	requests    sync.WaitGroup // they end by themselves
 	streams     sync.WaitGroup // they end with the connection
 	client      *string        // its name; nil before a handshake
+	revision    string         // that the handshake agreed on
 	hasForms    atomic.Bool    // its handshake said that it can ask its user
 	broadcasts  *stream        // registered at the handshake
 	questions   sync.Map       // by the id of a request to the client, the chan []byte that takes the response
@@ -101,14 +102,14 @@ type dialogue struct {
 // receive handles one message. A request can be cancelled from the moment that this returns.
 func (d *dialogue) receive(ctx context.Context, raw []byte) {
 	m := envelopeOf(raw)
-	switch refusal := d.server.refusal("stdio", raw); {
+	switch {
 	case raw == nil:
 		message := fmt.Sprintf("the message is longer than %d bytes", requestMax)
 		d.write(ctx, refusedRequest(nil, protocol.INVALID_REQUEST, message, nil))
-	case refusal != nil:
-		d.write(ctx, refusal)
 	case !json.Valid(raw):
 		d.write(ctx, refusedRequest(nil, protocol.PARSE_ERROR, "Parse error", nil))
+	case isBatch(raw):
+		d.beginBatch(ctx, raw)
 	case m.isCancellation():
 		d.inflight.cancel(keyOf("", m.Params.RequestID))
 	case m.isRequest():
@@ -129,6 +130,7 @@ func (d *dialogue) begin(ctx context.Context, m envelope, raw []byte) {
 	}
 	if m.Method == string(protocol.MethodInitialize) && d.client == nil {
 		d.client = &m.Params.ClientInfo.Name
+		d.revision = protocol.NegotiateLegacyVersion(m.Params.ProtocolVersion)
 		d.hasForms.Store(hasForms(&m.Params.Capabilities))
 		d.forwardBroadcasts(ctx)
 	}
@@ -154,6 +156,30 @@ func (d *dialogue) begin(ctx context.Context, m envelope, raw []byte) {
 		go func() { defer close(handled); response = d.handle(ctx, m, raw) }()
 		d.forward(ctx, own, handled)
 		d.send(ctx, response)
+	})
+}
+
+// beginBatch serves a batch in a goroutine of its own.
+func (d *dialogue) beginBatch(ctx context.Context, raw []byte) {
+	messages, refusal := readBatch(d.revision, raw)
+	if refusal != nil {
+		d.write(ctx, refusal)
+		return
+	}
+	select {
+	case d.open <- struct{}{}:
+	case <-ctx.Done():
+		return
+	}
+	ctx = context.WithValue(ctx, clientKey{}, *d.client) // A revision was agreed on, so there was a handshake.
+	d.requests.Go(func() {
+		defer func() { <-d.open }()
+		handle := func(ctx context.Context, raw json.RawMessage) protocol.JSONRPCMessage {
+			return d.handle(ctx, envelopeOf(raw), raw)
+		}
+		if responses := answerBatch(ctx, messages, &d.inflight, "", handle); responses != nil {
+			d.write(ctx, responses)
+		}
 	})
 }
 

@@ -174,7 +174,7 @@ func (s *Server) onRun(id string) (*Server, *target, error) {
 	on := *s
 	on.isOfRun = true
 	on.config.Endpoints, on.config.TLS, on.config.Token = endpoints.Admin, nil, ""
-	on.config.loginFiles = nil
+	on.config.loginFiles, on.config.given = nil, client.Options{Cleartext: true} // Its credentials end with the run.
 	authority := filepath.Join(dir, scenarios.CAFile)
 	if _, err := os.Stat(authority); err == nil {
 		certificate := filepath.Join(dir, scenarios.CertificateFile)

@@ -4,8 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
-	"net/netip"
 	"os"
 	"path/filepath"
 	"strings"
@@ -39,7 +37,6 @@ later commands that name them too.`,
 	c.Flags().DurationVar(&valid, "valid", valid, "how long the token is valid")
 	c.RunE = a.run(func(c *call) error {
 		c.args[0] = names.User(c.args[0])
-		c.warnOfPlainText()
 		password, asSaved, err := c.readPassword(passwordFile)
 		if err != nil {
 			return err
@@ -152,14 +149,19 @@ func (c *call) keep(change func(*client.Context)) (string, error) {
 
 // password reads a new password, if a file is named: from it, or with "-" from the terminal or the standard input.
 func (c *call) password(file string, into *string) (err error) {
-	c.warnOfPlainText()
 	if file == "" {
 		return nil
 	}
-	if *into, _, err = c.readPassword(file); err == nil && !utf8.ValidString(*into) {
+	if *into, _, err = c.readPassword(file); err != nil {
+		return err
+	}
+	if !utf8.ValidString(*into) {
 		return c.wrong("--password-file", "text in another encoding", "UTF-8 or UTF-16")
 	}
-	return err
+	if err := userinput.CheckSecret(*into); err != nil {
+		return c.misuse("--password-file: "+err.Error(), "check what writes the file, or choose another password")
+	}
+	return nil
 }
 
 // readPassword returns the first line of the input as text, and its bytes as they were saved. Spaces count.
@@ -195,22 +197,4 @@ func (c *call) readPassword(file string) (password, asSaved string, err error) {
 	}
 	asSaved, _, _ = strings.Cut(raw.String(), "\n")
 	return password, strings.TrimRight(asSaved, "\r"), nil
-}
-
-// warnOfPlainText says when a secret goes to another machine without encryption.
-func (c *call) warnOfPlainText() {
-	if c.options.TLS != nil {
-		return
-	}
-	for _, e := range c.as.Endpoints {
-		u, err := client.ParseEndpoint(strings.TrimSpace(e))
-		if err != nil || u.Scheme == "https" {
-			continue
-		}
-		address, err := netip.ParseAddr(u.Hostname())
-		if u.Hostname() != "localhost" && (err != nil || !address.IsLoopback()) {
-			fmt.Fprintf(c.stderr, "Warning: %s is asked without encryption, so whoever is on the way can read the credentials. See docs/operate/security.md.\n", net.JoinHostPort(u.Hostname(), u.Port()))
-			return
-		}
-	}
 }

@@ -78,7 +78,7 @@ func (c *call) kafka() (target, error) {
 		out, err = c.servingBrokers()
 	}
 	if file != nil {
-		out.login.TLS, out.login.SASL = file.TLS, file.SASL
+		out.login.TLS, out.login.CommonName, out.login.SASL = file.TLS, file.CommonName, file.SASL
 	}
 	return out, err
 }
@@ -121,7 +121,7 @@ func (c *call) listedBrokers() (target, error) {
 			return target{}, err
 		}
 	}
-	out := target{login: c.login(who.GetEnabled())}
+	out := target{login: kafkaLogin(c.options.ForKafka(who))}
 	listed, err := c.Brokers.ListBrokers(c.context, &adminv1.ListBrokersRequest{})
 	if ExitStatus(err) == ExitDenied && who.GetKafkaAddress() != "" { // Writers may not list brokers.
 		out.login.Brokers = []string{who.GetKafkaAddress()}
@@ -135,12 +135,10 @@ func (c *call) listedBrokers() (target, error) {
 	return out, err
 }
 
-// login has Kafka's port know the caller as the admin API does: by the certificate, or by the token.
-func (c *call) login(withToken bool) kafkalogin.Login {
-	login := kafkalogin.Login{TLS: c.options.TLS, Dial: c.options.Dial}
-	if withToken {
-		login.SASL, _ = c.options.KafkaSASL()
-	}
+// kafkaLogin has Kafka's port know the caller as the admin API does: by the certificate, or by the token.
+func kafkaLogin(as client.Options) kafkalogin.Login {
+	login := kafkalogin.Login{TLS: as.TLS, Dial: as.Dial}
+	login.SASL, _ = as.KafkaSASL()
 	return login
 }
 

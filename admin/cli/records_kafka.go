@@ -18,6 +18,7 @@ import (
 	"github.com/ister-mq/ister/internal/feature/kafkalogin"
 	"github.com/ister-mq/ister/internal/leaf/flagname"
 	"github.com/ister-mq/ister/internal/leaf/names"
+	"github.com/ister-mq/ister/internal/leaf/cleartext"
 )
 
 // addBrokerFlags declares the flags by which a command reaches any Kafka cluster.
@@ -53,11 +54,13 @@ func (c *call) commandConfig() (*kafkalogin.Login, error) {
 func (c *call) givenBrokers() (target, bool) {
 	flags := c.command.Flags()
 	flag := flags.Lookup(flagname.Kafka)
+	as := c.options
+	as.Cleartext = false // The http:// of an admin address says nothing about brokers that are named apart from it.
 	if flag == nil || flag.Value.String() == "" {
 		if c.fileLogin == nil || len(c.fileLogin.Brokers) == 0 || flags.Changed(flagname.Admin) || flags.Changed("context") {
 			return target{}, false
 		}
-		return target{login: c.login(true).At(c.fileLogin.Brokers...), isKafkaOnly: true}, true
+		return target{login: kafkaLogin(as).At(c.fileLogin.Brokers...), isKafkaOnly: true}, true
 	}
 	isSeparator := func(r rune) bool { return r == ',' || r == ' ' }
 	seeds := strings.FieldsFunc(flag.Value.String(), isSeparator)
@@ -66,13 +69,13 @@ func (c *call) givenBrokers() (target, bool) {
 			seeds[i] = "127.0.0.1:" + seed
 		}
 	}
-	return target{login: c.login(true).At(seeds...), isKafkaOnly: true}, true
+	return target{login: kafkaLogin(as).At(seeds...), isKafkaOnly: true}, true
 }
 
 // brokerAlone is the target for a broker that reaches no controller. It still serves the partitions that it leads,
 // and its Kafka metadata names the other leaders.
 func (c *call) brokerAlone(status *adminv1.GetStatusResponse) (target, error) {
-	t := target{login: c.login(true).At(status.GetSelfEndpoints().GetKafka()), isKafkaOnly: true}
+	t := target{login: kafkaLogin(c.options).At(status.GetSelfEndpoints().GetKafka()), isKafkaOnly: true}
 	if c.options.Token == "" || c.fileLogin != nil {
 		return t, nil
 	}
@@ -96,6 +99,9 @@ func (c *call) brokerAlone(status *adminv1.GetStatusResponse) (target, error) {
 func (t target) describeByKafka(ctx context.Context, name string) (*adminv1.Topic, error) {
 	topic := &adminv1.Topic{Name: names.FullTopic(name), KafkaName: names.KafkaTopic(name), Config: map[string]string{}}
 	kafka, err := t.connect()
+	if held, ok := errors.AsType[*cleartext.Error](err); ok {
+		return nil, &usageError{message: held.Fact(), advice: held.Advice}
+	}
 	if err != nil {
 		return nil, &usageError{message: err.Error(), advice: "give --" + flagname.Kafka + " as HOST:PORT"}
 	}

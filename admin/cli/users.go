@@ -183,7 +183,6 @@ func (a *app) tokensCreateCommand() *cobra.Command {
 			if request.GetUser() == "" && c.command.Flags().Changed("user") { // It would be the caller's own.
 				return c.wrong("--user", "nothing", "the name of a user")
 			}
-			c.warnOfPlainText()
 			request.ValidSeconds = int64(valid / time.Second)
 			r, err := c.Access.CreateToken(c.context, &request)
 			if err != nil {

@@ -41,6 +41,9 @@ type Options struct {
 	Endpoints []string
 	// TLS is for https. Nil: the certificates that this machine trusts.
 	TLS *tls.Config
+	// Cleartext lets passwords and tokens reach other machines without TLS. It holds if each of the Endpoints says
+	// http://, and then for the other addresses of that cluster too. Without it only an endpoint that says so gets them.
+	Cleartext bool
 	// Token proves who asks; see `ister admin login`.
 	Token string
 	// User and Password do so in place of a Token, when User is given.
@@ -103,6 +106,7 @@ func New(options Options) (*Client, error) {
 	if err != nil {
 		return nil, err
 	}
+	options.Cleartext = options.Cleartext || SaysHTTP(options.Endpoints)
 	options.RetryFor = cmp.Or(options.RetryFor, 10*time.Second)
 	options.RepeatFor = cmp.Or(options.RepeatFor, options.RetryFor)
 	options.ReadTimeout = cmp.Or(options.ReadTimeout, 5*time.Second)
@@ -122,8 +126,9 @@ func New(options Options) (*Client, error) {
 	}
 	own := options
 	c := &Client{endpoints: newEndpoints(parsed), options: &own}
-	c.plain = &http.Client{Transport: endpointTransport{next: transport, login: own.login, onBehalf: options.OnBehalf}}
-	retry := connect.WithInterceptors(encodeBytes, connect.UnaryInterceptorFunc((&retrier{options: options, endpoints: c.endpoints, plain: c.plain}).wrap))
+	guarded := cleartextGuard{Transport: transport, options: &own}
+	c.plain = &http.Client{Transport: endpointTransport{next: guarded, login: own.login, onBehalf: options.OnBehalf}}
+	retry := connect.WithInterceptors(encodeBytes, markSecret, connect.UnaryInterceptorFunc((&retrier{options: options, endpoints: c.endpoints, plain: c.plain}).wrap))
 	c.retry = retry
 	c.Cluster = Service(c, adminv1connect.NewClusterServiceClient)
 	c.Brokers = Service(c, adminv1connect.NewBrokersServiceClient)
@@ -137,7 +142,7 @@ func New(options Options) (*Client, error) {
 	c.Access = Service(c, adminv1connect.NewAccessServiceClient)
 	c.Health = Service(c, adminv1connect.NewHealthServiceClient)
 	options.ReadTimeout = max(options.ReadTimeout, verifyTimeout)
-	patient := connect.WithInterceptors(encodeBytes, connect.UnaryInterceptorFunc((&retrier{options: options, endpoints: c.endpoints, plain: c.plain}).wrap))
+	patient := connect.WithInterceptors(encodeBytes, markSecret, connect.UnaryInterceptorFunc((&retrier{options: options, endpoints: c.endpoints, plain: c.plain}).wrap))
 	c.patient = adminv1connect.NewOperationsServiceClient(c.plain, base, patient)
 	c.Salvage = adminv1connect.NewSalvageServiceClient(c.plain, base, patient)
 	return c, nil
@@ -163,7 +168,10 @@ var encodeBytes = connect.UnaryInterceptorFunc(func(next connect.UnaryFunc) conn
 // closes it.
 func (c *Client) At(address string) (*Client, error) {
 	options := *c.options
-	options.Endpoints, options.UnreachableFor = []string{c.endpoints.urls[0].Scheme + "://" + address}, 0
+	if scheme := c.endpoints.urls[0].Scheme; scheme == "https" || options.Cleartext { // http:// would be consent.
+		address = scheme + "://" + address
+	}
+	options.Endpoints, options.UnreachableFor = []string{address}, 0
 	return New(options)
 }
 
@@ -173,7 +181,7 @@ func (o Options) login() string {
 	case o.User != "":
 		return "Basic " + base64.StdEncoding.EncodeToString([]byte(o.User+":"+o.Password))
 	case o.Token != "":
-		return "Bearer " + o.currentToken()
+		return "Bearer " + o.CurrentToken()
 	}
 	return ""
 }
@@ -250,6 +258,9 @@ func (c *Client) Get(ctx context.Context, path string) (*http.Response, error) {
 	if err != nil {
 		if ctx.Err() != nil {
 			return nil, ctx.Err()
+		}
+		if held := heldBack(err); held != nil {
+			return nil, held
 		}
 		return nil, &Unreachable{Endpoints: []string{endpoint.String()}, Err: err}
 	}

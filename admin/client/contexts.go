@@ -194,6 +194,9 @@ func Resolve(given Given) (Context, error) {
 			out.tokenFile = tokenFile{name: given.TokenFile, first: out.Token}
 		}
 	}
+	if err := userinput.CheckSecret(out.Token); err != nil {
+		return out, fmt.Errorf("read the token in %s: %w", cmp.Or(given.TokenFile, TokenVariable), err)
+	}
 	return out, nil
 }
 
@@ -246,7 +249,7 @@ func readContext(name string) (Context, error) {
 
 // Options are those of a Client for the context's cluster.
 func (c Context) Options() (Options, error) {
-	out := Options{Endpoints: c.Endpoints, Token: c.Token, tokenFile: c.tokenFile}
+	out := Options{Endpoints: c.Endpoints, Cleartext: SaysHTTP(c.Endpoints), Token: c.Token, tokenFile: c.tokenFile}
 	secure := c.CAFile != "" || c.CertificateFile != "" || slices.ContainsFunc(c.Endpoints, func(e string) bool { return strings.HasPrefix(strings.TrimSpace(e), "https://") })
 	if !secure {
 		return out, nil

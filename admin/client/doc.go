@@ -15,6 +15,7 @@
 // File map:
 //
 //	client.go  Options, Client, New, plain HTTP calls
+//	cleartext.go  which calls carry a credential, and where one may go without TLS
 //	contexts.go, private_unix.go, private_other.go  clusters and logins that a person has stored
 //	environment.go  the endpoints that the environment names
 //	errors.go  Refusal, Unreachable, NotAdmin and how answers become them

@@ -173,7 +173,7 @@ func refusesCertificate(err error) bool {
 // neverSent reports a failure before any byte of the call was read by a broker. One that refuses the
 // client's certificate says so when the call was sent already, and has not read it.
 func neverSent(err error) bool {
-	if isUntrusted(err) || speaksOther(err) {
+	if isUntrusted(err) || speaksOther(err) || heldBack(err) != nil {
 		return true
 	}
 	if op, ok := errors.AsType[*net.OpError](err); ok {

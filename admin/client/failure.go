@@ -43,7 +43,8 @@ func (f failure) tells(spec connect.Spec) int {
 		return tellsNoMember
 	case r != nil:
 		return tellsNotNow
-	case isUntrusted(f.err), speaksOther(f.err), refusesCertificate(f.err), errors.Is(f.err, errWantsTLS):
+	case isUntrusted(f.err), speaksOther(f.err), refusesCertificate(f.err), errors.Is(f.err, errWantsTLS),
+		heldBack(f.err) != nil:
 		return tellsTLS
 	case f.result == unknown:
 		return tellsNoAnswer

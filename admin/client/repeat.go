@@ -90,7 +90,7 @@ func (r *retrier) receiptsAt(ctx context.Context, endpoint *url.URL) string {
 	switch {
 	case err == nil:
 		return header.Get(receiptsHeader)
-	case isUntrusted(err), speaksOther(err), refusesCertificate(err): // Waiting mends none of these.
+	case isUntrusted(err), speaksOther(err), refusesCertificate(err), heldBack(err) != nil: // Waiting mends none of these.
 		return ""
 	}
 	return receiptsUnknown

@@ -66,7 +66,7 @@ func withEndpoint(ctx context.Context, u *url.URL) context.Context {
 
 // endpointTransport sends each request to the endpoint in its context, with the login.
 type endpointTransport struct {
-	next     *http.Transport
+	next     cleartextGuard
 	login    func() string
 	onBehalf bool
 }
@@ -253,6 +253,9 @@ func (r *retrier) final(result outcome, err error, spec connect.Spec, endpoint *
 	}
 	if result == unknown && spec.IdempotencyLevel != connect.IdempotencyNoSideEffects {
 		return outcomeUnknown(spec.Procedure, endpoint, err)
+	}
+	if held := heldBack(err); held != nil {
+		return held
 	}
 	return &Unreachable{Endpoints: r.endpoints.names(), Err: err}
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/client"
+	"github.com/ister-mq/ister/internal/feature/kafkalogin"
 	"github.com/ister-mq/ister/internal/leaf/names"
 	"github.com/ister-mq/ister/internal/leaf/userinput"
 )
@@ -25,6 +26,7 @@ const loginMax = 4 << 10
 // options are those of a client of the admin API that may what the caller of r may.
 func (o Options) client(r *http.Request) client.Options {
 	out := client.Options{Endpoints: []string{o.Admin}, Actor: actor, Token: tokenOf(r), OnBehalf: true}
+	out.Cleartext = r.TLS == nil // The address of the page says http://.
 	if o.TLS != nil {
 		out.TLS = o.TLS()
 	}
@@ -48,31 +50,32 @@ func tokenOf(r *http.Request) string {
 // the address of this machine must not serve whoever opens the page.
 func (o Options) records(r *http.Request, action, topic string) ([]kgo.Opt, error) {
 	as := o.client(r)
-	out := []kgo.Opt{kgo.SeedBrokers(o.Kafka), kgo.ClientID("ister-console")}
-	if as.TLS != nil {
-		out = append(out, kgo.DialTLSConfig(as.TLS))
-	}
 	admin, err := client.New(as)
 	if err != nil {
 		return nil, err
 	}
 	defer admin.Close()
 	who, err := admin.Access.GetAccess(r.Context(), &adminv1.GetAccessRequest{})
-	if err != nil || !who.GetEnabled() {
-		return out, err
+	if err != nil {
+		return nil, err
+	}
+	login := kafkalogin.Login{Brokers: []string{o.Kafka}, TLS: as.TLS}
+	login.SASL, _ = as.ForKafka(who).KafkaSASL()
+	out := login.Options(kgo.ClientID("ister-console"))
+	if !who.GetEnabled() {
+		return out, nil
 	}
 	may, err := admin.Access.Explain(r.Context(), &adminv1.ExplainRequest{Principal: who.GetPrincipal(), Action: action, Resource: "topic:" + topic})
 	if err != nil {
 		return nil, err
 	}
-	mechanism, hasToken := as.KafkaSASL()
-	if !may.GetAllowed() || !hasToken {
+	if !may.GetAllowed() || login.SASL == nil {
 		return nil, &client.Refusal{
 			Kind: adminv1.Refusal_DENIED, Reason: "NOT_AUTHORIZED", Subject: topic, Message: fmt.Sprintf("%s may not %s topic %s from everywhere", who.GetPrincipal(), action, topic),
 			Advice: "use a Kafka client, or ask an admin for the right",
 		}
 	}
-	return append(out, kgo.SASL(mechanism)), nil
+	return out, nil
 }
 
 // login answers POST /ui/login: it makes a token and leaves it in a cookie that no script can read, and that

@@ -30,6 +30,8 @@ type access struct {
 
 func (a access) options(addresses []string) client.Options {
 	options := client.Options{Actor: "api:operator", RetryFor: askTimeout}
+	// Pods have no address that could say http://. The choice is made where TLS is turned off for the whole cluster.
+	options.Cleartext = a.authority == nil
 	for _, address := range addresses {
 		options.Endpoints = append(options.Endpoints, net.JoinHostPort(address, a.port))
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/client"
 	"github.com/ister-mq/ister/internal/leaf/certs"
+	"github.com/ister-mq/ister/internal/leaf/userinput"
 )
 
 // A broker with --secure and without --insecure turns away every other machine that does not log in, also before
@@ -102,6 +103,9 @@ func (o *operator) adminPassword(ctx context.Context) (string, error) {
 		return "", err
 	}
 	if password := strings.TrimRight(string(text), "\r\n"); password != "" {
+		if err := userinput.CheckSecret(password); err != nil {
+			return "", fmt.Errorf("the key %s of Secret %s: %w", passwordKey, o.adminSecret, err)
+		}
 		return password, nil
 	}
 	if !o.makeAdminSecret {

@@ -19,6 +19,7 @@ import (
 
 	"github.com/ister-mq/ister/admin/client"
 	"github.com/ister-mq/ister/internal/leaf/certs"
+	"github.com/ister-mq/ister/internal/leaf/cleartext"
 	"github.com/ister-mq/ister/internal/leaf/flagname"
 )
 
@@ -44,6 +45,8 @@ type probe struct {
 	output        string
 	caFile        string
 	tls           *tls.Config // nil without a CA
+	// schemes has what the addresses that begin with http:// or https:// begin with, by HOST:PORT.
+	schemes map[string]string
 }
 
 // nodeHealth is what one node answered.
@@ -73,8 +76,8 @@ func newHealthCommand() *cobra.Command {
 --ready, whether they are ready: members of a cluster with a controller, replicas open. A broker that waits
 to be added (--join) is alive and not ready.
 
-Brokers of a cluster that speaks TLS are known by its CA (--ca-file, which is DATA-DIR/tls/ca.crt of
-any broker). Those on this machine are asked without it, too: nothing secret is said.
+Brokers of a cluster that speaks TLS are known by its CA, which is DATA-DIR/tls/ca.crt of any broker:
+--ca-file, or ISTER_CA_FILE. Those on this machine are asked without it, too: nothing secret is said.
 
 Exit status: 0 every broker is, 1 at least one is not, with the reason on standard output, 2 wrong usage.
 It ends after --timeout at the latest, or after --wait and --timeout.`,
@@ -104,7 +107,7 @@ It ends after --timeout at the latest, or after --wait and --timeout.`,
 	c.Flags().BoolVar(&p.ready, "ready", false, "ask for readiness, and not only whether the process answers")
 	c.Flags().DurationVar(&p.wait, "wait", 0, "how long to ask again until it is so, such as 30s")
 	c.Flags().DurationVar(&p.timeout, "timeout", 2*time.Second, "how long one answer may take")
-	c.Flags().StringVar(&p.caFile, "ca-file", "", "CA of a cluster that speaks TLS")
+	c.Flags().StringVar(&p.caFile, "ca-file", "", "CA of a cluster that speaks TLS (default: "+client.CAVariable+")")
 	c.Flags().StringVarP(&p.output, "output", "o", "text", "text or json")
 	flagname.AcceptOld(c)
 	return c
@@ -120,19 +123,27 @@ func (p *probe) check() ([]string, error) {
 	case p.timeout <= 0:
 		return nil, fmt.Errorf("--timeout: got %s, expected a duration above 0, such as 2s", p.timeout)
 	}
-	if p.caFile != "" {
+	source := "--ca-file"
+	if p.caFile == "" {
+		source = client.CAVariable
+	}
+	if file := cmp.Or(p.caFile, os.Getenv(client.CAVariable)); file != "" {
 		var err error
-		if p.tls, err = certs.ClientConfig(p.caFile, ""); err != nil {
-			return nil, fmt.Errorf("--ca-file: %w", err)
+		if p.tls, err = certs.ClientConfig(file, ""); err != nil {
+			return nil, fmt.Errorf("%s: %w", source, err)
 		}
 	}
 	var addresses []string
+	p.schemes = map[string]string{}
 	for _, text := range strings.Split(cmp.Or(p.addresses, os.Getenv(client.EndpointVariable), os.Getenv(adminAddrVariable), defaultAdminAddr), ",") {
 		address, err := client.ParseEndpoint(strings.TrimSpace(reachable(text)))
 		if err != nil {
 			return nil, fmt.Errorf("--admin-addr: %w", err)
 		}
 		addresses = append(addresses, address.Host)
+		if strings.Contains(text, "://") {
+			p.schemes[address.Host] = address.Scheme + "://"
+		}
 	}
 	if len(addresses) > nodesMax {
 		return nil, fmt.Errorf("--admin-addr: got %d addresses, expected at most %d", len(addresses), nodesMax)
@@ -193,10 +204,17 @@ func (p *probe) askNode(ctx context.Context, address string) nodeHealth {
 	ctx, cancel := context.WithTimeout(ctx, p.timeout)
 	defer cancel()
 	n := nodeHealth{Address: address, Reasons: []string{}}
-	c, info, err := call(ctx, address, p.tls)
+	secure, scheme := p.tls, p.schemes[address]
+	if p.caFile == "" && cleartext.IsLocal(address) {
+		secure, scheme = nil, "" // The variable may be meant for another cluster, and a broker on this machine needs no CA.
+	}
+	if p.caFile != "" {
+		scheme = "" // The flag asks for TLS, whatever the address says.
+	}
+	c, info, err := call(ctx, scheme+address, secure)
 	var other *client.NotAdmin
-	if errors.As(err, &other) && other.Status == http.StatusBadRequest && p.tls == nil && onThisMachine(address) {
-		// So a server answers that expects TLS.
+	wantsTLS := errors.As(err, &other) && other.Status == http.StatusBadRequest // So a server answers that expects it.
+	if wantsTLS && secure == nil && cleartext.IsLocal(address) {
 		c, info, err = call(ctx, address, &tls.Config{InsecureSkipVerify: true})
 	}
 	if err == nil {
@@ -227,12 +245,6 @@ func call(ctx context.Context, address string, config *tls.Config) (*client.Clie
 		c.Close()
 	}
 	return c, info, err
-}
-
-func onThisMachine(address string) bool {
-	host, _, _ := net.SplitHostPort(address)
-	ip := net.ParseIP(host)
-	return host == "localhost" || ip != nil && ip.IsLoopback()
 }
 
 func (p *probe) print(out io.Writer, answer health) error {

@@ -4,14 +4,18 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"encoding/pem"
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"path/filepath"
 	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/ister-mq/ister/admin/client"
+	"github.com/ister-mq/ister/internal/testkit/saved"
 	"github.com/ister-mq/ister/setups/porttest"
 )
 
@@ -127,5 +131,23 @@ func TestHealthRefusesWrongUsage(t *testing.T) {
 		if status, _, errOut := healthOf(strings.Fields(args)...); status != 2 || !strings.Contains(errOut, want) {
 			t.Errorf("%s: status %d, %q, want 2 and %q", args, status, errOut, want)
 		}
+	}
+}
+
+func TestHealthTakesTheCAOfTheAdminCommands(t *testing.T) {
+	t.Setenv(client.CAVariable, filepath.Join(t.TempDir(), "none.crt"))
+	if status, _, said := healthOf(); status != 2 || !strings.Contains(said, client.CAVariable) {
+		t.Errorf("a file that does not exist: got %d, %s", status, said)
+	}
+	secure := httptest.NewTLSServer(http.NotFoundHandler())
+	defer secure.Close()
+	authority := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: secure.Certificate().Raw})
+	t.Setenv(client.CAVariable, saved.File(t, authority))
+	p := probe{output: "text", timeout: time.Second, addresses: "b.invalid:50051"}
+	if _, err := p.check(); err != nil || p.tls == nil {
+		t.Errorf("got %v, and no CA", err)
+	}
+	if status, out, _ := healthOf("--admin-addr", node(t, 0)); status != 0 {
+		t.Errorf("a broker without TLS on this machine: %s", out)
 	}
 }

@@ -62,6 +62,13 @@ func (c *cluster) Login() (*tls.Config, string) {
 	return login.TLS, login.Token
 }
 
+// LoginOptions is all of Login: also whether it may go without TLS, and the file that renews its token.
+func (c *cluster) LoginOptions() client.Options {
+	login, _ := c.setup.login() // New has asked before, and would have failed.
+	login.Endpoints = nil
+	return login
+}
+
 // KafkaLogin is how Kafka clients log in, where that differs from Login; else nil.
 func (c *cluster) KafkaLogin() *kafkalogin.Login { return c.setup.kafkaLogin }
 

@@ -14,6 +14,7 @@ func (s Setup) login() (client.Options, error) {
 	if s.hasStaleToken {
 		login.Token = ""
 	}
+	login.Cleartext = login.Cleartext || client.SaysHTTP(s.Admin)
 	return login, err
 }
 
@@ -29,10 +30,11 @@ func (s Setup) givenLogin() (client.Options, error) {
 	return as.Options()
 }
 
-// withoutStaleToken drops a token that the admin API ignores while authorization is off, since the Kafka port would
-// refuse it. After any error the token stays, and the next request reports that error.
+// withoutStaleToken drops a token that the Kafka port would refuse and does not need: see client.Options.ForKafka.
+// After any error the token stays, and the next request reports that error.
 func (s Setup) withoutStaleToken(ctx context.Context) Setup {
-	if login, err := s.login(); err != nil || login.Token == "" || len(s.Admin) == 0 {
+	login, err := s.login()
+	if err != nil || login.Token == "" || len(s.Admin) == 0 {
 		return s
 	}
 	admin, err := s.admin(s.Admin)
@@ -43,6 +45,6 @@ func (s Setup) withoutStaleToken(ctx context.Context) Setup {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	who, err := admin.Access.GetAccess(ctx, &adminv1.GetAccessRequest{})
-	s.hasStaleToken = err == nil && !who.GetEnabled() && who.GetPrincipal() == "User:ANONYMOUS"
+	s.hasStaleToken = err == nil && login.ForKafka(who).Token == ""
 	return s
 }

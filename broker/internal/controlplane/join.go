@@ -8,11 +8,13 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ister-mq/ister/broker/internal/keyring"
 	"github.com/ister-mq/ister/broker/internal/membership"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/peer"
 	"github.com/ister-mq/ister/broker/internal/quorum"
 	"github.com/ister-mq/ister/broker/internal/refusal"
+	"github.com/ister-mq/ister/internal/leaf/cleartext"
 	"github.com/ister-mq/ister/internal/leaf/sleep"
 	"github.com/ister-mq/ister/internal/leaf/userinput"
 	"github.com/ister-mq/ister/internal/leaf/xslices"
@@ -85,6 +87,10 @@ func (p *Plane) askToJoin(ctx context.Context) error {
 	defer cancel()
 	last := fmt.Errorf("no seed node answers at %s", strings.Join(p.cfg.SeedNodes, ", "))
 	for _, address := range p.seedAddresses(ctx) {
+		if err := p.checkCleartext(token, address); err != nil {
+			last = err
+			continue
+		}
 		err := p.peer.Call(ctx, peer.Target{Address: address}, methodJoin, joinRequest{Token: token, Info: p.Info()}, nil)
 		if err == nil {
 			return nil
@@ -95,6 +101,21 @@ func (p *Plane) askToJoin(ctx context.Context) error {
 		last = fmt.Errorf("ask %s: %w", address, err)
 	}
 	return last
+}
+
+// checkCleartext keeps a node without TLS from sending its token to another machine by mistake. Only --insecure lets
+// such a node have a raft address beyond loopback, so that address is its consent. A token that names a CA is of a
+// cluster with TLS, to which that consent does not extend.
+func (p *Plane) checkCleartext(token, seed string) error {
+	switch {
+	case p.cfg.Keyring != nil && p.cfg.Keyring.Mode() != keyring.Plain:
+		return nil
+	case metadata.AuthorityOf(token) != "":
+		return cleartext.Check(seed, "the join token is of a cluster with TLS: start this broker with --secure")
+	case cleartext.IsLocal(p.cfg.Endpoints.Raft):
+		return cleartext.Check(seed, "give this broker a --raft-addr that the cluster reaches, and --secure or --insecure")
+	}
+	return nil
 }
 
 func readToken(name string) (string, error) {

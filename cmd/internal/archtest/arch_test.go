@@ -27,7 +27,7 @@ var layers = [][]string{
 	// words
 	{"internal/leaf/userinput", "internal/testkit/saved", "internal/testkit/sourcetree", "internal/leaf/xslices", "internal/leaf/names", "internal/leaf/rawkafka"},
 	{"github.com/ister-mq/ister", "internal/leaf/certs", "internal/recordage", "internal/leaf/flagname", "internal/leaf/memlimit", "internal/leaf/platform", "internal/leaf/text"}, // skills, for the binaries
-	{"internal/leaf/changenote", "internal/leaf/practice", "internal/leaf/room"},
+	{"internal/leaf/changenote", "internal/leaf/cleartext", "internal/leaf/practice", "internal/leaf/room"},
 	{"internal/leaf/advice", "internal/leaf/invocation", "internal/leaf/probe", "internal/leaf/knownsettings", "internal/leaf/timeleft"},
 	{"internal/leaf/atomicfile", "internal/leaf/sleep", "scenarios/internal/intern", "scenarios/internal/same", "scenarios/internal/nemesis", "internal/testkit/testissuer"},
 	{"internal/feature/objectstore", "internal/testkit/s3test", "internal/testkit/testwait", "internal/feature/runfile", "scenarios/internal/children", "scenarios/internal/secret", "internal/feature/schema", "internal/feature/clientauth"},

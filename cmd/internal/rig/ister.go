@@ -99,7 +99,9 @@ func StartIster(ctx context.Context, o Options) (*Ister, error) {
 }
 
 func (c *Ister) adminOptions() client.Options {
-	return client.Options{Endpoints: c.AdminAddresses(), TLS: c.TLS, Actor: "rig", UnreachableFor: 10 * time.Second}
+	return client.Options{
+		Endpoints: c.AdminAddresses(), TLS: c.TLS, Cleartext: true, Actor: "rig", UnreachableFor: 10 * time.Second,
+	}
 }
 
 // Brokers lists the brokers by id, whether they run or not.

@@ -11,6 +11,7 @@
 //	properties.go  the two dialects of the file, and which properties may be left unused
 //	providers.go   values that config.providers takes from files and the environment
 //	tls.go         the ssl.* properties
+//	hostname.go    brokers whose certificate has their host name only as its common name
 //	stores.go      keys and certificates in PEM, PKCS12 and JKS
 //	sasl.go        the sasl.* properties, and the JAAS line
 //	oauth.go       tokens for OAUTHBEARER

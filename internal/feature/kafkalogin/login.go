@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sasl"
 
+	"github.com/ister-mq/ister/internal/leaf/cleartext"
 	"github.com/ister-mq/ister/internal/leaf/userinput"
 )
 
@@ -31,7 +32,9 @@ func AddFlag(flags *pflag.FlagSet, file *string) {
 type Login struct {
 	Brokers []string       // HOST:PORT
 	TLS     *tls.Config    // nil: plaintext
-	SASL    sasl.Mechanism // nil: none
+	SASL    sasl.Mechanism // nil: none; connections use Mechanism
+	// CommonName accepts a certificate that has the broker's host name only as its common name, as Kafka's clients do.
+	CommonName bool
 	// Dial opens the connections under TLS, and must apply its own timeout. If it is nil, plain TCP is dialled.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 }
@@ -88,9 +91,13 @@ func parse(text []byte) (login Login, err error) {
 	if err == nil && strings.HasSuffix(protocol, "SSL") {
 		layers = append(layers, "ssl.", "enable.ssl.")
 		login.TLS, err = p.tls()
+		login.CommonName = true
 	}
 	if err != nil {
 		return Login{}, err
+	}
+	if protocol == "SASL_PLAINTEXT" {
+		login.SASL = cleartext.Allow(login.SASL)
 	}
 	return login, p.checkAllUsed(layers...)
 }
@@ -128,31 +135,52 @@ func (l Login) Options(more ...kgo.Opt) []kgo.Opt {
 		options = append(options, kgo.SeedBrokers(slices.Clone(l.Brokers)...))
 	}
 	switch {
-	case l.Dial != nil:
-		options = append(options, kgo.Dialer(l.dial))
+	case l.Dial != nil || l.CommonName:
+		options = append(options, kgo.Dialer(l.DialContext))
 	case l.TLS != nil:
 		options = append(options, kgo.DialTLSConfig(l.TLS))
 	}
 	if l.SASL != nil {
-		options = append(options, kgo.SASL(l.SASL))
+		options = append(options, kgo.SASL(l.Mechanism()))
 	}
 	return slices.Clip(append(options, more...))
 }
 
+// Mechanism is SASL under the rule that no secret leaves this machine unencrypted; see package cleartext.
+func (l Login) Mechanism() sasl.Mechanism {
+	if l.SASL == nil || l.TLS != nil {
+		return l.SASL
+	}
+	return cleartext.Guard(l.SASL)
+}
+
 // Connect makes a client, which the caller closes. Without Brokers it fails, whereas franz-go would try localhost.
 func (l Login) Connect(more ...kgo.Opt) (*kgo.Client, error) {
+	for _, address := range l.Brokers { // A client would try such a broker again and again, and might never say why.
+		if err := cleartext.CheckSASL(l.Mechanism(), address); err != nil {
+			return nil, err
+		}
+	}
 	return kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers()}, l.Options(more...)...)...)
 }
 
-// dial puts TLS on Dial, since franz-go takes only one of the two.
-func (l Login) dial(ctx context.Context, network, address string) (net.Conn, error) {
-	conn, err := l.Dial(ctx, network, address)
+// DialContext connects to a broker, with TLS if the login has it. franz-go takes only one of Dial and TLS, and has no
+// way to check a common name.
+func (l Login) DialContext(ctx context.Context, network, address string) (net.Conn, error) {
+	dial := l.Dial
+	if dial == nil {
+		dial = (&net.Dialer{Timeout: exchangeTimeout}).DialContext
+	}
+	conn, err := dial(ctx, network, address)
 	if err != nil || l.TLS == nil {
 		return conn, err
 	}
 	config := l.TLS.Clone()
 	if config.ServerName == "" {
 		config.ServerName, _, _ = net.SplitHostPort(address)
+	}
+	if l.CommonName {
+		acceptCommonName(config)
 	}
 	secured := tls.Client(conn, config)
 	ctx, cancel := context.WithTimeout(ctx, exchangeTimeout)

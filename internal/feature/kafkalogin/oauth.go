@@ -94,8 +94,12 @@ func tokenSource(p, jaas properties) (func(context.Context) (string, error), err
 		source.config.EndpointParams = url.Values{"audience": {audience}}
 	}
 	// The issuer has its own CAs: in the JAAS line for Java, and in https.ca.* for librdkafka.
-	for _, name := range []string{"ssl.truststore.location", "ssl.truststore.password", "ssl.truststore.type"} {
+	for _, name := range []string{"location", "password", "type", "certificates"} {
+		name = "ssl.truststore." + name
 		jaas.values[name] = jaas.get(name, "oauth."+name)
+	}
+	if err := jaas.expect("oauth.ssl.endpoint.identification.algorithm", "https"); err != nil {
+		return nil, err
 	}
 	jaas.values["https.ca.location"], jaas.values["https.ca.pem"] = p.get("https.ca.location"), p.get("https.ca.pem")
 	roots, err := jaas.authorities("ssl.truststore.location", "ssl.truststore.certificates", "https.ca.location",

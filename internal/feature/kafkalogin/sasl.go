@@ -49,6 +49,11 @@ func (p properties) sasl() (login sasl.Mechanism, err error) {
 	if err != nil {
 		return nil, fmt.Errorf("sasl.jaas.config: %w", err)
 	}
+	for name := range jaas.values {
+		if jaasHarmless.MatchString(name) {
+			jaas.get(name)
+		}
+	}
 	if login, err = build(mechanism, p, jaas); err != nil {
 		return nil, err
 	}
@@ -71,15 +76,28 @@ func passwordLogin(mechanism string, p, jaas properties) (sasl.Mechanism, error)
 		return nil, fmt.Errorf("%s needs a user and a password: set username and password in sasl.jaas.config, "+
 			"or sasl.username and sasl.password", mechanism)
 	}
-	jaas.get("serviceName") // of Kerberos
-	jaas.ignore("user_")    // A line that was copied from a broker lists the users that it admits.
+	jaas.ignore("user_") // A line that was copied from a broker lists the users that it admits.
 	p.ignore("sasl.oauthbearer.")
 	return byPassword(mechanism, who)
 }
 
+// jaasHarmless matches the options that change nothing about who is trusted or who logs in: logging, the service of
+// Kerberos, and of Strimzi's handler the timing, the metrics, and how it reads its own token.
+var jaasHarmless = regexp.MustCompile(`^(debug|serviceName|oauth\.((connect|read)\.timeout\.seconds|` +
+	`http\.(retries|retry\.pause\.millis)|max\.token\.expiry\.seconds|enable\.metrics|config\.id|` +
+	`include\.accept\.header|access\.token\.is\.jwt|(fallback\.)?username\.(claim|prefix)|` +
+	`ssl\.secure\.random\.implementation))$`)
+
+// jaasGap is what may stand between two words: white space, and Java's comments.
+const jaasGap = `(?:\s|//[^\n]*(?:\n|$)|/\*(?:[^*]|\*+[^*/])*\*+/)`
+
 var (
-	jaasModule = regexp.MustCompile(`^([\w.$]+)\s+(?i:required|requisite|sufficient|optional)\b`)
-	jaasOption = regexp.MustCompile(`^\s*([\w.$-]+)\s*=\s*(?:"((?:[^"\\]|\\.)*)"|'((?:[^'\\]|\\.)*)'|([^\s;"']+))`)
+	jaasModule = regexp.MustCompile(`^` + jaasGap + `*([\w.$]+)` + jaasGap +
+		`+(?i:required|requisite|sufficient|optional)\b`)
+	jaasOption = regexp.MustCompile(`^` + jaasGap + `*([\w.$-]+)` + jaasGap + `*=` + jaasGap +
+		`*(?:"((?:[^"\\]|\\.)*)"|'((?:[^'\\]|\\.)*)'|([^\s;"']+))`)
+	// A comment does not stand in for the semicolon, since it may have swallowed the lines that were joined to it.
+	jaasEnd    = regexp.MustCompile(`^(?:\s*|` + jaasGap + `*;` + jaasGap + `*)$`)
 	jaasEscape = regexp.MustCompile(`\\(.)`)
 )
 
@@ -107,7 +125,7 @@ func parseJAAS(line string, modules []string) (properties, error) {
 		options.values[match[1]] = jaasEscape.ReplaceAllString(match[2]+match[3], "$1") + match[4]
 		rest = rest[len(match[0]):]
 	}
-	if rest = strings.TrimSpace(rest); rest != ";" && rest != "" {
+	if !jaasEnd.MatchString(rest) {
 		return options, fmt.Errorf(`after %d options, expected name="value" or the final semicolon`, len(options.values))
 	}
 	return options, nil

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"crypto"
 	"crypto/x509"
+	"encoding/asn1"
 	"encoding/pem"
 	"errors"
 	"fmt"
@@ -90,23 +91,60 @@ func decodePEM(text []byte, given passwords) (found store, err error) {
 	if len(matches) == 0 {
 		return found, errors.New(`expected PEM from -----BEGIN to -----END; in a property, end each line of it with \`)
 	}
+	var unreadable error
 	for _, match := range matches {
 		kind := match[1]
+		isCertificate := slices.Contains([]string{"CERTIFICATE", "X509 CERTIFICATE", "TRUSTED CERTIFICATE"}, kind)
+		isKey := strings.HasSuffix(kind, "PRIVATE KEY") && given.wantsKey
+		if !isCertificate && !isKey {
+			continue
+		}
 		block, _ := pem.Decode(fmt.Appendf(nil, "-----BEGIN %s-----\n%s\n-----END %[1]s-----\n", kind,
 			strings.TrimSpace(match[2])))
 		switch {
 		case block == nil:
 			err = fmt.Errorf("a block of the kind %s is damaged", kind)
-		case kind == "CERTIFICATE":
-			err = found.addCertificate(block.Bytes)
-		case strings.HasSuffix(kind, "PRIVATE KEY") && given.wantsKey:
+		case isKey:
 			err = found.addPEMKey(block, []byte(given.key))
+		case given.wantsKey:
+			err = found.addPEMCertificate(block.Bytes)
+		default:
+			// Bundles of CAs have old certificates that Go rejects. Leaving a certificate out trusts less, never more.
+			unreadable = cmp.Or(found.addPEMCertificate(block.Bytes), unreadable)
 		}
 		if err != nil {
 			return store{}, err
 		}
 	}
+	if len(found.certificates) == 0 && unreadable != nil {
+		return store{}, unreadable
+	}
 	return found, nil
+}
+
+// The uses of a certificate that cover a broker: serverAuth and anyExtendedKeyUsage.
+var brokerUses = []asn1.ObjectIdentifier{{1, 3, 6, 1, 5, 5, 7, 3, 1}, {2, 5, 29, 37, 0}}
+
+// addPEMCertificate adds a certificate, unless OpenSSL's trust settings follow it and say that it is not for servers.
+func (s *store) addPEMCertificate(der []byte) error {
+	var certificate asn1.RawValue
+	rest, err := asn1.Unmarshal(der, &certificate)
+	var settings struct {
+		Trusted  []asn1.ObjectIdentifier `asn1:"optional"`
+		Rejected []asn1.ObjectIdentifier `asn1:"optional,tag:0"`
+	}
+	if err == nil && len(rest) > 0 {
+		_, err = asn1.Unmarshal(rest, &settings)
+	}
+	if err != nil {
+		return errors.New("a certificate is damaged")
+	}
+	coversBrokers := func(use asn1.ObjectIdentifier) bool { return slices.ContainsFunc(brokerUses, use.Equal) }
+	isForOthers := len(settings.Trusted) > 0 && !slices.ContainsFunc(settings.Trusted, coversBrokers)
+	if isForOthers || slices.ContainsFunc(settings.Rejected, coversBrokers) {
+		return nil
+	}
+	return s.addCertificate(certificate.FullBytes)
 }
 
 func (s *store) addPEMKey(block *pem.Block, password []byte) (err error) {

@@ -61,11 +61,7 @@ func (p properties) tls() (config *tls.Config, err error) {
 		if !isAnyHost || isAnyIssuer {
 			return nil
 		}
-		options := x509.VerifyOptions{Roots: roots, Intermediates: poolOf(state.PeerCertificates[1:])}
-		if _, err := state.PeerCertificates[0].Verify(options); err != nil {
-			return &tls.CertificateVerificationError{UnverifiedCertificates: state.PeerCertificates, Err: err}
-		}
-		return nil
+		return verifyBroker(state.PeerCertificates, roots, "")
 	}
 	return config, nil
 }

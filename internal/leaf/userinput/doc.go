@@ -16,6 +16,7 @@
 //	kafka.go     values of topic and group settings
 //	text.go      text files and streams: encodings, line ends, limits
 //	jwt.go       which tokens are JWTs
+//	placeholder.go  secrets that a tool has failed to put in
 //	yaml.go      YAML documents, with aliases and merge keys expanded
 //	flags.go     makes the typed flags of a command tree use these parsers
 package userinput

@@ -17,6 +17,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/ister-mq/ister/admin/client"
 	"github.com/ister-mq/ister/internal/feature/kafkalogin"
 	"github.com/ister-mq/ister/internal/feature/records"
 	"github.com/ister-mq/ister/scenarios/internal/effect"
@@ -27,10 +28,11 @@ import (
 type Host struct {
 	Dir   string    // of the run
 	Began time.Time // when the run did
-	// Bootstrap and Login are for Kafka clients and the proxy; TLS and Token are for the admin API.
+	// Bootstrap and Login are for Kafka clients and the proxy; TLS, Token and Given are for the admin API.
 	Bootstrap func() []string
 	TLS       *tls.Config
 	Token     string
+	Given     client.Options
 	Login     kafkalogin.Login
 	// Admins lists the admin addresses of the brokers, those that are not hindered first.
 	Admins func() []string

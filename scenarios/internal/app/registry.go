@@ -92,8 +92,12 @@ func (p registryProxy) forward(
 	}
 	request.Header = r.Header.Clone()
 	request.Header.Del("Authorization")
-	if p.host.Token != "" {
-		request.Header.Set("Authorization", "Bearer "+p.host.Token)
+	token, err := p.host.Given.Login(p.host.TLS, p.host.Token).TokenFor(request.URL.Host)
+	if err != nil {
+		return err
+	}
+	if token != "" {
+		request.Header.Set("Authorization", "Bearer "+token)
 	}
 	response, err := p.upstream.RoundTrip(request)
 	if err != nil {

@@ -177,7 +177,7 @@ func (p *proof) admin(ctx context.Context, stderr io.Writer) ([]string, client.O
 	defer admin.Close()
 	known := make([]string, len(as.Endpoints))
 	for i, endpoint := range as.Endpoints {
-		known[i] = strings.TrimPrefix(strings.TrimSpace(endpoint), "http://")
+		known[i] = options.Endpoint(strings.TrimPrefix(strings.TrimSpace(endpoint), "http://"))
 	}
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
@@ -185,13 +185,10 @@ func (p *proof) admin(ctx context.Context, stderr io.Writer) ([]string, client.O
 	if err != nil {
 		return known, options, nil // what is wrong is told by the run
 	}
-	if who, err := admin.Access.GetAccess(ctx, &adminv1.GetAccessRequest{}); err == nil && !who.GetEnabled() {
-		options.Token = "" // an open cluster may not know it any more
-	}
 	var all []string
 	for _, b := range r.GetBrokers() {
 		if !b.GetFenced() {
-			all = append(all, b.GetEndpoints().GetAdmin())
+			all = append(all, options.Endpoint(b.GetEndpoints().GetAdmin()))
 		}
 	}
 	if len(all) == 0 {

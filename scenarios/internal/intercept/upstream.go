@@ -2,7 +2,6 @@ package intercept
 
 import (
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"net"
@@ -49,13 +48,9 @@ func (p *Proxy) dialNode(ctx context.Context, node int32) (net.Conn, error) {
 func (p *Proxy) dial(ctx context.Context, address string) (_ net.Conn, err error) {
 	ctx, cancel := context.WithTimeout(ctx, dialFor)
 	defer cancel()
-	var conn net.Conn // not the result, which a failure sets to nil while the context may still close it
-	if p.config.Login.TLS != nil {
-		conn, err = (&tls.Dialer{Config: p.config.Login.TLS}).DialContext(ctx, "tcp", address)
-	} else {
-		conn, err = new(net.Dialer).DialContext(ctx, "tcp", address)
-	}
-	mechanism := p.config.Login.SASL
+	// conn is not the result, which a failure sets to nil while the context may still close it.
+	conn, err := p.config.Login.DialContext(ctx, "tcp", address)
+	mechanism := p.config.Login.Mechanism()
 	if err != nil || mechanism == nil {
 		return conn, err
 	}

@@ -35,6 +35,10 @@ type Bootstrap struct {
 	TLS       *tls.Config    // nil: without TLS
 	Token     string         // of the admin API, by which clients log in; "": they do not
 	SASL      sasl.Mechanism // of a properties file, in place of Token
+	// CommonName is that of a properties file; see kafkalogin.Login.
+	CommonName bool
+	// Given is the rest of the login: whether Token may go without TLS, and the file that renews it.
+	Given client.Options
 
 	dial dialFunc // of producers; nil: TCP
 }
@@ -43,9 +47,9 @@ type dialFunc = func(ctx context.Context, network, address string) (net.Conn, er
 
 // Login is how Kafka clients log in.
 func (b Bootstrap) Login() kafkalogin.Login {
-	login := kafkalogin.Login{Brokers: b.Addresses, TLS: b.TLS, SASL: b.SASL}
+	login := kafkalogin.Login{Brokers: b.Addresses, TLS: b.TLS, CommonName: b.CommonName, SASL: b.SASL}
 	if login.SASL == nil {
-		login.SASL, _ = client.Options{Token: b.Token}.KafkaSASL()
+		login.SASL, _ = b.Given.Login(b.TLS, b.Token).KafkaSASL()
 	}
 	return login
 }
@@ -58,7 +62,22 @@ func (b Bootstrap) Options() []kgo.Opt {
 			return nil, errors.New("no broker runs")
 		})}
 	}
+	if b.CommonName { // Such a login dials by itself, and kgo.DialTimeout would not bound it.
+		return b.Login().Options(kgo.Dialer(b.dialBroker))
+	}
 	return b.Login().Options()
+}
+
+// dialBroker connects within dialTimeout, with TLS if the login has it.
+func (b Bootstrap) dialBroker(ctx context.Context, network, address string) (net.Conn, error) {
+	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
+	defer cancel()
+	return kafkalogin.Login{TLS: b.TLS, CommonName: b.CommonName}.DialContext(ctx, network, address)
+}
+
+// tokenFor is the token to send to a gateway at HOST:PORT, or "" for none.
+func (b Bootstrap) tokenFor(address string) (string, error) {
+	return b.Given.Login(b.TLS, b.Token).TokenFor(address)
 }
 
 func clientOptions(bootstrap Bootstrap) []kgo.Opt {
@@ -77,7 +96,7 @@ func producerOptions(bootstrap Bootstrap, hooks ...kgo.Hook) []kgo.Opt {
 	}
 	dial := bootstrap.dial
 	if dial == nil {
-		dial = dialTCP(bootstrap.TLS)
+		dial = bootstrap.dialBroker
 	}
 	return append(options, avoidSilentBrokers(dial)...)
 }
@@ -120,18 +139,10 @@ func OnlyTo(address string, secure *tls.Config) []kgo.Opt {
 }
 
 func dialOnly(address string, secure *tls.Config) dialFunc {
-	dial := dialTCP(secure)
+	dial := Bootstrap{TLS: secure}.dialBroker
 	return func(ctx context.Context, network, _ string) (net.Conn, error) {
 		return dial(ctx, network, address)
 	}
-}
-
-func dialTCP(secure *tls.Config) dialFunc {
-	dialer := &net.Dialer{Timeout: dialTimeout}
-	if secure == nil {
-		return dialer.DialContext
-	}
-	return (&tls.Dialer{NetDialer: dialer, Config: secure}).DialContext
 }
 
 // pause waits before another attempt.

@@ -72,8 +72,12 @@ func (c *httpClient) post(ctx context.Context, path string, request, response an
 	if err != nil {
 		return 0, err
 	}
-	if c.bootstrap.Token != "" {
-		r.Header.Set("Authorization", "Bearer "+c.bootstrap.Token)
+	token, err := c.bootstrap.tokenFor(r.URL.Host)
+	if err != nil {
+		return 0, fmt.Errorf("%w: %w", errUnsent, err)
+	}
+	if token != "" {
+		r.Header.Set("Authorization", "Bearer "+token)
 	}
 	answer, err := c.client.Do(r)
 	if op, isNet := errors.AsType[*net.OpError](err); isNet && op.Op == "dial" {

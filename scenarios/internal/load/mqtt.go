@@ -154,7 +154,10 @@ func (d *device) dial(ctx context.Context) (net.Conn, error) {
 }
 
 func (d *device) connect(conn net.Conn, in *bufio.Reader) error {
-	token := d.config.Bootstrap.Token
+	token, err := d.config.Bootstrap.tokenFor(conn.RemoteAddr().String())
+	if err != nil {
+		return err
+	}
 	hello := packets.Connect{
 		ProtocolName: "MQTT", ProtocolVersion: 5, CleanStart: true, ClientID: d.config.ID + "/" + d.name,
 		PasswordFlag: token != "", Password: []byte(token),

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ister-mq/ister/admin/client"
 	"github.com/ister-mq/ister/internal/feature/kafkalogin"
 	"github.com/ister-mq/ister/internal/feature/runfile"
 	"github.com/ister-mq/ister/internal/leaf/certs"
@@ -87,7 +88,11 @@ func (e *engine) prepare(ctx context.Context) bool {
 	if c, ok := setups.As[interface{ KafkaLogin() *kafkalogin.Login }](cluster); ok {
 		e.env.KafkaLogin = c.KafkaLogin()
 	}
-	e.sampler = startSampler(context.WithoutCancel(ctx), &sampler{dir: e.dir, tls: secure, token: token, nameOf: e.env.NameOf, progress: e.env.Recorder.Progress, add: e.log.Add, actor: "scenario:" + e.record.ID + "/sampler"})
+	e.env.Given = client.Options{Cleartext: true} // The credentials of the run's own brokers end with the run.
+	if c, ok := setups.As[interface{ LoginOptions() client.Options }](cluster); ok {
+		e.env.Given = c.LoginOptions()
+	}
+	e.sampler = startSampler(context.WithoutCancel(ctx), &sampler{dir: e.dir, login: e.env.Login(), nameOf: e.env.NameOf, progress: e.env.Recorder.Progress, add: e.log.Add, actor: "scenario:" + e.record.ID + "/sampler"})
 	e.sampler.see(cluster.Brokers())
 	limits := s.LimitsOf(e.options.Aspects)
 	e.space.look = func() []setups.Finding { return checkDiskFor(0, e.dir, e.options.Setup, limits) }

@@ -2,7 +2,6 @@ package run
 
 import (
 	"context"
-	"crypto/tls"
 	"fmt"
 	"math"
 	"slices"
@@ -40,8 +39,7 @@ const (
 // the cluster's setup, which belongs to the steps: these tell it, by see, which
 // brokers there are.
 type sampler struct {
-	tls      *tls.Config // of the admin API; nil: without TLS
-	token    string      // by which it logs in
+	login    client.Options // of the admin API
 	nameOf   func(int64) (string, bool)
 	progress func() history.Progress
 	add      func(runfile.Event)
@@ -97,7 +95,7 @@ func (s *sampler) run(ctx context.Context) {
 	began, every := time.Now(), sampleEvery
 	ticker := time.NewTicker(every)
 	defer ticker.Stop()
-	ask := asker{tls: s.tls, token: s.token}
+	ask := asker{login: s.login}
 	defer ask.close()
 	before := s.progress()
 	for {
@@ -156,8 +154,7 @@ func clients(before, now history.Progress, out *runfile.Sample) {
 
 // asker keeps the client of the admin API from one look to the next.
 type asker struct {
-	tls    *tls.Config
-	token  string
+	login  client.Options
 	client *client.Client
 	key    string
 	turn   int // grows with each look that failed, so that the next one asks another broker first
@@ -178,7 +175,9 @@ func (a *asker) at(endpoints []string, actor string) (*client.Client, error) {
 	if a.client != nil && a.key == key {
 		return a.client, nil
 	}
-	made, err := client.New(client.Options{Endpoints: turned, TLS: a.tls, Token: a.token, Actor: actor, ReadTimeout: sampleEveryLast})
+	options := a.login
+	options.Endpoints, options.Actor, options.ReadTimeout = turned, actor, sampleEveryLast
+	made, err := client.New(options)
 	if err != nil {
 		return nil, err
 	}

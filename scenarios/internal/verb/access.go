@@ -92,6 +92,7 @@ func (e *Env) loggedInBy(secure *tls.Config, login client.Options) (*client.Clie
 		return nil, errors.New("no broker that runs has an admin API")
 	}
 	login.TLS, login.Actor, login.RetryFor = secure, "scenario:"+e.RunID, 10*time.Second
+	login.Cleartext = e.Given.Cleartext
 	return client.New(login)
 }
 
@@ -133,7 +134,7 @@ func (e *Env) verdictAdmin() (admin *client.Client, done func(), err error) {
 // withVerdictLogin does the same for a Kafka client.
 func (e *Env) withVerdictLogin(at load.Bootstrap) load.Bootstrap {
 	if login := e.rootLogin.Load(); login != nil {
-		return load.Bootstrap{Addresses: at.Addresses, TLS: e.strangersTLS(), Token: *login}
+		return load.Bootstrap{Addresses: at.Addresses, TLS: e.strangersTLS(), Token: *login, Given: e.Given}
 	}
 	return at
 }

@@ -255,7 +255,7 @@ func hostOf(env *Env) (app.Host, error) {
 	}
 	_, attached := env.Cluster.(setups.Borrowed)
 	return app.Host{
-		Dir: env.Dir, Began: record.StartedAt, TLS: env.TLS, Token: env.Token, StepOf: stepOf, Say: env.Say,
+		Dir: env.Dir, Began: record.StartedAt, TLS: env.TLS, Token: env.Token, Given: env.Given, StepOf: stepOf, Say: env.Say,
 		Bootstrap: func() []string { return env.bootstrap().Addresses },
 		Login:     env.bootstrap().Login(),
 		Outages:   func() []effect.Fault { return outagesOf(env) },

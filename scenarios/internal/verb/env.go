@@ -36,6 +36,8 @@ type Env struct {
 	Recorder *history.Recorder
 	TLS      *tls.Config // of clients; nil: the brokers speak no TLS
 	Token    string      // by which clients log in; "": they do not, or by their certificate
+	// Given is the rest of that login: whether it may go without TLS, and the file that renews its token.
+	Given client.Options
 	// KafkaLogin, when not nil, is how Kafka clients log in, in place of TLS and Token.
 	KafkaLogin *kafkalogin.Login
 	// UpgradeBinary is the build to upgrade to; "" has the setup find one.
@@ -244,11 +246,14 @@ func (e *Env) newAdmin(endpoints []string) (*client.Client, error) {
 	return client.New(e.adminOptions(endpoints))
 }
 
+// Login is how the run logs in to the admin API.
+func (e *Env) Login() client.Options { return e.Given.Login(e.TLS, e.Token) }
+
 func (e *Env) adminOptions(endpoints []string) client.Options {
-	return client.Options{
-		Endpoints: endpoints, TLS: e.TLS, Token: e.Token, Actor: "scenario:" + e.RunID,
-		UnreachableFor: 5 * time.Second, RetryFor: 15 * time.Second, RepeatFor: 30 * time.Second,
-	}
+	options := e.Login()
+	options.Endpoints, options.Actor = endpoints, "scenario:"+e.RunID
+	options.UnreachableFor, options.RetryFor, options.RepeatFor = 5*time.Second, 15*time.Second, 30*time.Second
+	return options
 }
 
 // AdminOf is a client for one broker alone.
@@ -276,9 +281,9 @@ func (e *Env) broker(name string) (setups.Broker, error) {
 func (e *Env) bootstrap() load.Bootstrap {
 	addresses, hindered := e.addresses(func(b setups.Broker) string { return b.Kafka })
 	if l := e.KafkaLogin; l != nil {
-		return load.Bootstrap{Addresses: append(addresses, hindered...), TLS: l.TLS, SASL: l.SASL}
+		return load.Bootstrap{Addresses: append(addresses, hindered...), TLS: l.TLS, CommonName: l.CommonName, SASL: l.SASL}
 	}
-	return load.Bootstrap{Addresses: append(addresses, hindered...), TLS: e.TLS, Token: e.Token}
+	return load.Bootstrap{Addresses: append(addresses, hindered...), TLS: e.TLS, Token: e.Token, Given: e.Given}
 }
 
 // learn notes that a broker has a node id.

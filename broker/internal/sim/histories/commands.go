@@ -95,7 +95,8 @@ func (h *history) typeOnce(s *site, words ...string) outcome {
 	if s.isTroubled() {
 		bound = troubledBound
 	}
-	line := slices.Concat([]string{"--admin-addr", strings.Join(addrs, ","), "--timeout", bound.String()}, words)
+	endpoints := "http://" + strings.Join(addrs, ",http://") // Without that, no token is sent to another machine.
+	line := slices.Concat([]string{"--admin-addr", endpoints, "--timeout", bound.String()}, words)
 	if s.tokenFile != "" {
 		line = append(line, "--token-file", s.tokenFile)
 	}
@@ -125,7 +126,7 @@ func (h *history) typeOnce(s *site, words ...string) outcome {
 }
 
 // connectionFlags are what the CLI adds to the commands in its advice.
-var connectionFlags = regexp.MustCompile(` --admin-addr [0-9.:,]+( --token-file [^ \x60]+)?`)
+var connectionFlags = regexp.MustCompile(` --admin-addr (?:http://|[0-9.:,])+( --token-file [^ \x60]+)?`)
 
 func oneLine(text string) string { return strings.Join(strings.Fields(text), " ") }
 

@@ -16,25 +16,21 @@ import (
 
 // idSurvey is what the records of a restore say of schema ids.
 type idSurvey struct {
-	// saved has the ids that the backup has schemas for, and savedNext is the next id of its registry.
-	saved     map[int32]bool
-	savedNext int32
-	// readHere reads the cluster's registry. It is not called unless a record seems to name an id.
-	readHere func() (registryIndex, error)
+	// saved has the ids that the backup has schemas for.
+	saved map[int32]bool
+	// here is the cluster's registry by id. hereNext is its next id, and savedNext that of the backup's registry.
+	here                map[int32][]client.Schema
+	hereNext, savedNext int32
 
 	mu sync.Mutex // guards the fields below
+	// hasIDs reports that any record seems to name an id.
+	hasIDs bool
 	// named are the ids of saved that the records name.
 	named map[int32]bool
 	// highest is the highest id in the records that the cluster's registry could come to give out; 0: there is none.
 	highest int32
 	// clash is the refusal for an id that the backup has no schema for, and only other topics have in the cluster.
 	clash error
-}
-
-// registryIndex is the content of a registry by id.
-type registryIndex struct {
-	next  int32
-	users map[int32][]client.Schema
 }
 
 // surveyIDs reads all records that are to be restored.
@@ -44,17 +40,11 @@ func (r *restore) surveyIDs(ctx context.Context) (*idSurvey, error) {
 	for _, v := range all.Versions {
 		s.saved[v.ID] = true
 	}
-	s.readHere = sync.OnceValues(func() (registryIndex, error) {
-		export, err := r.Admin.Schemas().Export(ctx)
-		here := registryIndex{next: export.NextID, users: map[int32][]client.Schema{}}
-		for _, v := range export.Versions {
-			here.users[v.ID] = append(here.users[v.ID], v)
-		}
-		if err != nil && !r.what.WithoutSchemas {
-			return here, fmt.Errorf("read the schema registry, or restore with --without-schemas: %w", err)
-		}
-		return here, nil
-	})
+	export, unread := r.Admin.Schemas().Export(ctx)
+	s.here, s.hereNext = map[int32][]client.Schema{}, export.NextID
+	for _, v := range export.Versions {
+		s.here[v.ID] = append(s.here[v.ID], v)
+	}
 	var todo []func(context.Context) error
 	for _, t := range topicsOf(r.pending()) {
 		names := []string{t.KafkaName, r.manifest.savedAs(t).KafkaName}
@@ -66,39 +56,40 @@ func (r *restore) surveyIDs(ctx context.Context) (*idSurvey, error) {
 					if data, err = getChunk(ctx, r.Store, place(t.ID, int32(i)), one, data); err != nil {
 						return fmt.Errorf("look for the schema ids of %s: %w", t.Name, err)
 					}
-					if err := s.add(data, p.Start, names); err != nil {
-						return err
-					}
+					s.add(data, p.Start, names)
 				}
 				return nil
 			})
 		}
 	}
-	return s, together(ctx, chunksHeldMax, todo)
+	if err := together(ctx, chunksHeldMax, todo); err != nil {
+		return nil, err
+	}
+	if unread != nil && s.hasIDs && !r.what.WithoutSchemas { // Records without ids need no registry.
+		return nil, fmt.Errorf("read the schema registry, or restore with --without-schemas: %w", unread)
+	}
+	return s, nil
 }
 
 // add looks at some batches of a topic, which has the first of names in the cluster and the second in the backup.
-func (s *idSurvey) add(data []byte, from int64, names []string) (err error) {
+func (s *idSurvey) add(data []byte, from int64, names []string) {
 	isDone := map[int32]bool{}
 	eachMention(data, from, func(m schema.Mention) {
-		if isDone[m.ID] || err != nil {
+		if isDone[m.ID] {
 			return
 		}
-		var here registryIndex
-		if here, err = s.readHere(); err != nil {
-			return
-		}
-		users := here.users[m.ID]
+		users := s.here[m.ID]
 		isOwn := func(v client.Schema) bool { return !schema.IsOfOtherTopic(v.Subject, names...) }
 		mayClash := !s.saved[m.ID] && len(users) > 0 && !slices.ContainsFunc(users, isOwn)
 		clashes := mayClash && m.IsReal(func() *schema.Schema { return parseAlone(users[0]) }, false)
 		isDone[m.ID] = clashes || !mayClash
 		s.mu.Lock()
 		defer s.mu.Unlock()
+		s.hasIDs = true
 		if s.saved[m.ID] {
 			s.named[m.ID] = true
 		}
-		if schema.IsWithinReach(m.ID, max(here.next, s.savedNext)) {
+		if schema.IsWithinReach(m.ID, max(s.hereNext, s.savedNext)) {
 			s.highest = max(s.highest, m.ID)
 		}
 		if clashes {
@@ -110,7 +101,6 @@ func (s *idSurvey) add(data []byte, from int64, names []string) (err error) {
 			}
 		}
 	})
-	return err
 }
 
 // parseAlone returns nil for a schema that cannot be parsed without its references.

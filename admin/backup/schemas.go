@@ -193,12 +193,9 @@ func (r *restore) judgeClash(ctx context.Context, clash error) error {
 
 // reserveIDs makes the registry skip the ids of records that come back without schemas.
 func (r *restore) reserveIDs(ctx context.Context, survey *idSurvey) error {
-	if survey.highest == 0 {
-		return nil
-	}
 	next := schema.NextIDAfter(survey.highest)
-	if here, err := survey.readHere(); err != nil || here.next >= next {
-		return err
+	if survey.highest == 0 || survey.hereNext >= next {
+		return nil
 	}
 	upgrade, err := r.Admin.Cluster.GetUpgrade(ctx, &adminv1.GetUpgradeRequest{})
 	if err == nil && upgrade.GetLevel() >= levelOfSchemas {

@@ -135,6 +135,6 @@ func (a *answer) ended(summary string, later proto.Message, fields ...string) (*
 	for _, name := range fields {
 		body[name] = now[name]
 	}
-	out.body = body
+	out.body, out.failed = body, a.failed
 	return out, nil
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"strings"
 	"sync"
 
@@ -32,6 +33,8 @@ type answer struct {
 	cluster *target // of an admin tool
 	// obstacles is the end of the summary that stays true when the operation has ended; see obstaclesOf.
 	obstacles string
+	// failed is the client.Result.Err of work that is not whole. The result is then an error that still has the body.
+	failed error
 }
 
 // message makes the answer out of one of the admin API, as the CLI prints it.
@@ -78,7 +81,11 @@ func (s *Server) result(t *tool, in input, a *answer) (*protocol.CallToolResult,
 		}
 	}
 	out["next"] = next
-	if t.plan != nil && out["status"] == nil {
+	if a.failed != nil {
+		if err := s.addFailure(out, failureOf(a.failed, in)); err != nil {
+			return nil, err
+		}
+	} else if t.plan != nil && out["status"] == nil {
 		out["status"] = statusDone
 	}
 	list := t.list
@@ -89,7 +96,14 @@ func (s *Server) result(t *tool, in input, a *answer) (*protocol.CallToolResult,
 	if err != nil {
 		return nil, err
 	}
-	return toolResult(raw, false), nil
+	return toolResult(raw, a.failed != nil), nil
+}
+
+// addFailure gives a result the fields that every error has.
+func (s *Server) addFailure(out map[string]any, f *failure) error {
+	fields, err := object(s.errorResult(f).StructuredContent)
+	maps.Copy(out, fields)
+	return err
 }
 
 func toolResult(raw json.RawMessage, isError bool) *protocol.CallToolResult {

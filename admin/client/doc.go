@@ -21,6 +21,7 @@
 //	errors.go  Refusal, Unreachable, NotAdmin and how answers become them
 //	failure.go  which of several failed attempts the caller hears of
 //	repeat.go  request ids, and changes whose outcome is unknown
+//	result.go  whether work is done, partly done or unknown, and the error for each
 //	retry.go   endpoints and what is tried again
 //	schemas.go  the calls of a schema registry
 //	schemas_transport.go  how they reach this cluster's registry or another one, and their errors

@@ -368,10 +368,13 @@ func TestOnlyAReaderDirectsDeadLetters(t *testing.T) {
 				body, op = fmt.Sprintf(`"config":{%q:%q}`, change.key, *change.value), kmsg.IncrementalAlterConfigOpSet
 				whole = append(whole, kmsg.AlterConfigsRequestResourceConfig{Name: change.key, Value: change.value})
 			}
-			r.requests["some"] = &kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
-				ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: "workers",
-				Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: change.key, Op: op, Value: change.value}},
-			}}}
+			one := kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: change.key, Op: op, Value: change.value}
+			r.requests["some"] = &kmsg.IncrementalAlterConfigsRequest{
+				Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
+					ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: "workers",
+					Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{one},
+				}},
+			}
 			r.requests["whole"] = &kmsg.AlterConfigsRequest{Resources: []kmsg.AlterConfigsRequestResource{{
 				ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: "workers", Configs: whole,
 			}}}
@@ -457,7 +460,8 @@ func TestAnACLForASubjectProtectsOrIsRefused(t *testing.T) {
 		}
 		for way, add := range map[string]func() bool{"admin": byAdmin, "Kafka": byKafka} {
 			isTaken, reads := add(), r.kafkaAllows("fetch")
-			explained := r.must(r.anna, "Explain", `{"principal":"CN=ben,O=z","action":"read","resource":"topic:payroll"}`)
+			explained := r.must(r.anna, "Explain",
+				`{"principal":"CN=ben,O=z","action":"read","resource":"topic:payroll"}`)
 			if isTaken != one.isTaken || reads == isTaken || strings.Contains(explained, `"allowed":true`) != reads {
 				t.Errorf("%s by %s: taken %v, ben reads %v, explained as %s", rule, way, isTaken, reads, explained)
 			}

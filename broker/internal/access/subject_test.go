@@ -46,8 +46,9 @@ func TestADenyForASubjectKeepsItsHolderOut(t *testing.T) {
 		subject, holder := User(name.String()), User(name.CommonName)
 		deny := Rule{subject, AnyHost, Resource{Topic, "pay"}, Prefixed, Read, Deny}
 		s := stored(t, deny)
-		if s.Authorize(holder, "::1", Read, payroll).Allowed || s.Holder(subject) != holder || s.FlawOf(deny).Why != "" {
-			t.Fatalf("%s: %q reads, is taken for %q, or has the flaw %q", deny, holder, s.Holder(subject), s.FlawOf(deny).Why)
+		found, flaw := s.Holder(subject), s.FlawOf(deny).Why
+		if s.Authorize(holder, "::1", Read, payroll).Allowed || found != holder || flaw != "" {
+			t.Fatalf("%s: %q reads, is taken for %q, or has the flaw %q", deny, holder, found, flaw)
 		}
 		if !s.Authorize(User("other"), "::1", Read, payroll).Allowed {
 			t.Fatalf("%s keeps another user out", deny)

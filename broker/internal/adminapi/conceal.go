@@ -66,7 +66,8 @@ func (v viewer) concealTopic(t *adminv1.Topic) {
 	if !v.sees(topic) { // The caller has created or altered it.
 		t.Partitions, t.Leaders = nil, nil
 	}
-	if source := t.GetFollows(); source != nil && source.GetCluster() == "" && !v.sees(topicResource(source.GetTopic())) {
+	source := t.GetFollows()
+	if source != nil && source.GetCluster() == "" && !v.sees(topicResource(source.GetTopic())) {
 		source.Topic = hiddenName
 	}
 	if v.sees(access.PlacementPart) {
@@ -103,7 +104,7 @@ func (v viewer) concealChecks(r *adminv1.VerifyReplicasResponse) {
 	if hidden := all - len(r.GetPartitions()); hidden > 0 {
 		r.Findings = append(r.Findings, &adminv1.Finding{
 			Code: codeTopicsHidden, Severity: adminv1.Finding_INFO, Count: int32(hidden),
-			Message: "the result lacks " + english.Plural(hidden, "partition", "") + " of topics that you may not describe",
+			Message: "the result lacks " + english.Plural(hidden, "partition", "") + " of topics hidden from you",
 			Remedy:  "verify as a user who may describe every topic",
 		})
 	}

@@ -18,7 +18,8 @@ func viewerWithout(denied string) viewer {
 		access.PlacementPart: access.Allow, topicResource("orders"): access.Allow, topicResource(denied): access.Deny,
 	} {
 		state.Add(access.Rule{
-			Principal: ben, Host: access.AnyHost, Resource: r, Pattern: access.Literal, Action: access.All, Effect: effect,
+			Principal: ben, Host: access.AnyHost, Resource: r, Pattern: access.Literal,
+			Action: access.All, Effect: effect,
 		})
 	}
 	return viewer{caller{principal: ben}, state, im}
@@ -47,7 +48,8 @@ func TestAGroupWithAHiddenAssignmentShowsMembersOnlyWhereKafkaDoes(t *testing.T)
 		var o group.Overview
 		o.Kind, o.Members = kind, make([]group.MemberDescription, 1)
 		for _, topic := range []string{"orders", "payroll"} {
-			o.Positions = append(o.Positions, group.Position{TopicPartition: group.TopicPartition{Topic: topic}, Member: "m"})
+			at := group.TopicPartition{Topic: topic}
+			o.Positions = append(o.Positions, group.Position{TopicPartition: at, Member: "m"})
 		}
 		got := viewerWithout("payroll").visibleOverview(o)
 		if len(got.Members) != want || len(got.Positions) != 1 || len(got.Positions[0].Member) != want {

@@ -70,7 +70,10 @@ func shownName(name string) string { return text.Show(cutName(name)) }
 
 // admit decides whether the window has room for a denial, and counts it either way.
 func (l *Denials) admit(d access.Denial) bool {
-	d.Request, d.Principal.Name, d.Resource.Name = cutName(d.Request), cutName(d.Principal.Name), cutName(d.Resource.Name)
+	names := []*string{&d.Request, &d.Principal.Name, &d.Resource.Name}
+	for _, name := range names {
+		*name = cutName(*name)
+	}
 	d.Rule = nil
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -83,7 +86,7 @@ func (l *Denials) admit(d access.Denial) bool {
 		l.began = time.Now()
 	}
 	// The names may be parts of a request's buffer, which is large and is used again.
-	for _, name := range []*string{&d.Request, &d.Principal.Name, &d.Resource.Name} {
+	for _, name := range names {
 		*name = strings.Clone(*name)
 	}
 	l.logged[d] = true

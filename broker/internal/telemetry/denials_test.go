@@ -43,7 +43,8 @@ func TestEveryDenialIsLoggedOrToldAsLeftOut(t *testing.T) {
 				topic := fmt.Sprint(dice.IntN(1+round*round), strings.Repeat("\n", dice.IntN(2)*30_000))
 				l.Report(deniedRead(fmt.Sprint(dice.IntN(users)), topic))
 			}
-			if isLogged := l.Report(deniedRead("stranger", "orders")); !isLogged && users*principalDenialsMax < denialsMax {
+			isLogged := l.Report(deniedRead("stranger", "orders"))
+			if !isLogged && users*principalDenialsMax < denialsMax {
 				t.Errorf("%d busy users hide another", users)
 			}
 			total += count + 1
@@ -55,7 +56,7 @@ func TestEveryDenialIsLoggedOrToldAsLeftOut(t *testing.T) {
 			}
 			isBounded := lines <= denialsMax && log.Len() < denialsMax*8*deniedNameMax && len(l.logged) == 0
 			if !isBounded || lines+leftOut != count+1 {
-				t.Fatalf("of %d denials %d were logged in %d bytes, and %d left out", count+1, lines, log.Len(), leftOut)
+				t.Fatalf("of %d denials: %d logged in %d bytes, %d left out", count+1, lines, log.Len(), leftOut)
 			}
 		}
 		counted := fmt.Sprintf("ister_access_denied_total{resource=\"topic\"} %d\n", total)

@@ -60,7 +60,8 @@ function detail(state, t) {
     element("div", { class: "title" }, element("h1", null, t.name), condition(t), button("Add partitions", "addPartitions", { topic: t.name, now: t.partition_count }),
       button("Edit a config", "alterTopic", { topic: t.name }), button("Delete", "deleteTopic", { topic: t.name })),
     element("p", { class: "dim" }, `Kafka name ${t.kafka_name}, ${plural(t.partition_count, "partition")}, replication factor ${t.replication_factor}, ` +
-      `min.insync.replicas ${t.min_insync_replicas}, log size ${bytes(size)}` +
+      `min.insync.replicas ${t.min_insync_replicas || 'not shown without describe-configs'}, ` +
+      `log size ${bytes(size)}` +
       (isTiered ? ` local, ${bytes(t.partitions.reduce((sum, p) => sum + Number(p.stored.bytes), 0))} in the remote store.` : ".")),
     records(t),
     element("div", { class: "card" }, element("h2", null, "Partitions"), replicas(state, t),

@@ -8,7 +8,7 @@ k() { kubectl --namespace "$HELM_NAMESPACE" "$@"; }
 
 # expect SIZE done|refused COMMAND... runs the command, and compares its outcome and the size after it.
 expect() {
-	local want="$1 $2" outcome=done said got
+	local want="$1 $2" outcome="done" said got
 	shift 2
 	said=$("$@" 2>&1) || outcome=refused
 	got="$(k get statefulset ister -o 'jsonpath={.spec.replicas}') $outcome"

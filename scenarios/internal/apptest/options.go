@@ -184,5 +184,5 @@ func (o *Options) Heading() (heading, settings string) {
 	}
 	heading = fmt.Sprintf("%s -> %s -> %s", cmp.Or(strings.Join(o.Inputs, ", "), "inputs"), shellLine(command),
 		cmp.Or(strings.Join(o.Outputs, ", "), "its effects"))
-	return heading, fmt.Sprintf("%s, %s, seed %d", copies, expect, o.Seed)
+	return o.Secrets().Text(heading), fmt.Sprintf("%s, %s, seed %d", copies, expect, o.Seed)
 }

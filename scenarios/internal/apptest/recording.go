@@ -99,7 +99,7 @@ func (r Recording) Save(path string, environ []string) error {
 	r.Version = recordingVersion
 	s := secret.New(environ)
 	s.LearnCommand(r.Command)
-	s.Learn(r.Flags)
+	s.LearnCommand(r.Flags)
 	for _, flag := range r.Flags {
 		named := pathIn(SplitFlag(flag))
 		if info, err := os.Stat(named); err == nil && info.Mode().IsRegular() {

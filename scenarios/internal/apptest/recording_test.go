@@ -78,6 +78,9 @@ func TestARecordingHasNoSecret(t *testing.T) {
 			if environ != nil {
 				given = append(given, "-x"+secret, "go")
 			}
+			if _, content := saved(t, Recording{Flags: given}, environ...); strings.Contains(content, secret) {
+				t.Errorf("%s among the flags alone:\n%s", form, content)
+			}
 			r, content := saved(t, Recording{Command: given, Flags: given}, environ...)
 			if strings.Contains(content, secret) || len(r.Secrets) != 1 {
 				t.Errorf("%s:\n%s", form, content)

@@ -97,7 +97,7 @@ func (o *Options) Secrets() *secret.Scrubber {
 
 // ScenarioRun is the command that runs the printed scenario of the test.
 func (o *Options) ScenarioRun() string {
-	return shellLine(append([]string{"ister", "scenario", "run", "FILE"}, o.typed(among(runFlags))...))
+	return o.Secrets().Shell(shellLine(append([]string{"ister", "scenario", "run", "FILE"}, o.typed(among(runFlags))...)))
 }
 
 // isRecorded reports a flag that says what is tested.

@@ -2,6 +2,7 @@ package secret
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"maps"
 	"net/url"
@@ -143,6 +144,12 @@ func (s *Scrubber) Learn(value any) {
 				s.learnNamed(name, fmt.Sprint(item))
 			}
 			s.Learn(value[name])
+		}
+	case nil, bool, int, int64, float64:
+	default: // Lists and maps of other types are read as their JSON.
+		var decoded any
+		if data, err := json.Marshal(value); err == nil && json.Unmarshal(data, &decoded) == nil {
+			s.Learn(decoded)
 		}
 	}
 }

@@ -80,6 +80,7 @@ func TestSecretsAreFoundWhereverTheyAreGiven(t *testing.T) {
 			"PGPASSWORD=" + shellQuoted(secret) + " psql", "curl -u " + shellQuoted("app:"+secret),
 			"ister scenario run --param " + shellQuoted("during=tool --password "+shellQuoted(secret)),
 			map[string]any{"env": map[string]any{"CLIENT_SECRET": secret}}, map[string]string{"url": address},
+			map[string][]string{"env": {"DB_PASS=" + secret}},
 		} {
 			s := New(nil)
 			s.Learn(given)

@@ -249,7 +249,7 @@ func invoke(
 
 // call calls as the CLI does. It asks the first node first.
 func (r *adminRig) call(first *virtualNode, method, request string, timeout time.Duration) (answer string, err error) {
-	options := client.Options{Dial: r.dial, Token: r.token, RepeatFor: timeout}
+	options := client.Options{Dial: r.dial, Cleartext: true, Token: r.token, RepeatFor: timeout}
 	options.Endpoints = []string{first.host + adminPort}
 	for _, n := range r.others(first) {
 		options.Endpoints = append(options.Endpoints, n.host+adminPort)

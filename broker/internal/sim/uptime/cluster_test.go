@@ -134,7 +134,7 @@ func (c *cluster) run(ctx context.Context, host, line string) (string, error) {
 	command.SetIn(strings.NewReader(""))
 	command.SetOut(&stdout)
 	command.SetErr(&stderr)
-	target := &client.Options{Endpoints: []string{host + adminPort}, Token: c.token, Dial: c.operator.Dial}
+	target := &client.Options{Endpoints: []string{host + adminPort}, Cleartext: true, Token: c.token, Dial: c.operator.Dial}
 	err := command.ExecuteContext(ports.With(ctx, ports.Ports{Dial: c.operator.Dial, Cluster: target}))
 	if err != nil {
 		return "", fmt.Errorf("%s: %w\n%s%s", line, err, &stdout, &stderr)

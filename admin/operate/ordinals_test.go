@@ -64,7 +64,8 @@ func TestFirstOrdinalComesFromTheStatefulSet(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	o := &operator{settings: settings{set: "ister"}, kube: kube, log: slog.New(slog.DiscardHandler), answers: newAnswers()}
+	log := slog.New(slog.DiscardHandler)
+	o := &operator{settings: settings{set: "ister"}, kube: kube, log: log, answers: newAnswers()}
 	if now, err := o.look(t.Context()); err != nil || now.First != 1 {
 		t.Errorf("the operator takes %d for the first ordinal: %v", now.First, err)
 	}

@@ -24,7 +24,8 @@ func TestMetricsAreClosedUnlessAskedFor(t *testing.T) {
 		hasLogins, hasMonitor, namesScrapers, namesAdmins := choice&1 != 0, choice&2 != 0, choice&4 != 0, choice&8 != 0
 		from := map[bool]string{false: "[]", true: some}
 		values := fmt.Sprintf(`{logins: {enabled: %t}, monitoring: {serviceMonitor: {enabled: %t}},
-			networkPolicy: {metricsFrom: %s, adminFrom: %s}}`, hasLogins, hasMonitor, from[namesScrapers], from[namesAdmins])
+			networkPolicy: {metricsFrom: %s, adminFrom: %s}}`,
+			hasLogins, hasMonitor, from[namesScrapers], from[namesAdmins])
 		c := read(t, render(t, values))
 		listens := slices.Contains(c.set.Spec.Template.Spec.Containers[0].Args, "--prom-exporter=0.0.0.0:9040")
 		if listens != (hasMonitor || namesScrapers || !hasLogins) {
@@ -52,7 +53,8 @@ func TestBrokersGetWhatTheirIssuerNeeds(t *testing.T) {
 		`{oidc: {caSecret: id-ca}, settings: {oidc_ca_file: ""}}`:                   {},
 	} {
 		broker := read(t, render(t, values)).set.Spec.Template.Spec.Containers[0]
-		hasToken := slices.ContainsFunc(broker.VolumeMounts, func(m corev1.VolumeMount) bool { return m.Name == "api-access" })
+		isToken := func(m corev1.VolumeMount) bool { return m.Name == "api-access" }
+		hasToken := slices.ContainsFunc(broker.VolumeMounts, isToken)
 		caFile := ""
 		for _, variable := range broker.Env {
 			if variable.Name == "ISTER_OIDC_CA_FILE" {

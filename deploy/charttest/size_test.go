@@ -57,7 +57,8 @@ func TestOnlyANewValueOfReplicasChangesTheSize(t *testing.T) {
 					t.Fatal(err)
 				}
 				if got != want {
-					t.Errorf("%s, then tag %s and %q: got %d brokers, expected %d (0: refused)", name, tag, given[i], got, want)
+					t.Errorf("%s, then tag %s and %q: got %d brokers, expected %d (0: refused)",
+						name, tag, given[i], got, want)
 				}
 			}
 		}

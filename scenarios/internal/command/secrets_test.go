@@ -72,7 +72,8 @@ func TestNoFileOfARunHasASecret(t *testing.T) {
 			}
 		}
 		address := "postgres://" + url.UserPassword("app", draw()).String() + "@db/shop"
-		during := fmt.Sprintf(`cat %s; DB_PASSWORD=%s printenv DB_PASSWORD SHOP_TOKEN; printf '%%s\n' %s --password %s; %s`,
+		during := fmt.Sprintf(
+			`cat %s; DB_PASSWORD=%s printenv DB_PASSWORD SHOP_TOKEN; printf '%%s\n' %s --password %s; %s`,
 			client, run.ShellWord(draw()), run.ShellWord(address), run.ShellWord(draw()), ending)
 		args := append([]string{"run", file, "--runs-dir", runs, "-p", "during=" + during}, flags...)
 		_, out, errOut := scenario(t, fakecluster.Setup{}, args...)

@@ -16,8 +16,8 @@ import (
 // A run hides secrets twice. The record, the events and the logs of programs are scrubbed as they are written, since
 // they are shown at once and the runner may be killed. At the end every file is, since commands write files too.
 
-// attachJournal is the file by which `scenario clean` takes back what a run has left on a borrowed cluster. It needs the
-// broker command as it was given.
+// attachJournal is the file by which `scenario clean` takes back what a run has left on a borrowed cluster. It needs
+// the broker command as it was given.
 const attachJournal = "attach.json"
 
 // secretsOf returns a Scrubber that knows the secrets that a run is given. It learns more from the inputs of each step.

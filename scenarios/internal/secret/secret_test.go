@@ -92,7 +92,9 @@ func TestSecretsAreFoundWhereverTheyAreGiven(t *testing.T) {
 }
 
 func TestOrdinarySecretsGarbleNothing(t *testing.T) {
-	s := New([]string{"A_PASSWORD=pass", "B_PASSWORD=postgres", "C_TOKEN=12345678", "D_SECRET=scenario", "E_TOKEN=failures"})
+	s := New([]string{
+		"A_PASSWORD=pass", "B_PASSWORD=postgres", "C_TOKEN=12345678", "D_SECRET=scenario", "E_TOKEN=failures",
+	})
 	s.Spare("runs/scenario")
 	const given = `{"verdict":"pass","failures":12345678,"dir":"runs/scenario","url":"postgres://app:postgres@db",` +
 		`"command":["x","--password","pass","passed"],"env":{"PASSWORD":"pass"},"said":"my_password=pass, passes"}`

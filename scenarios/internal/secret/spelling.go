@@ -9,8 +9,8 @@ import (
 	"unicode/utf16"
 )
 
-// A secret is hidden in any text from distinctBytesMin on, or from mixedBytesMin if it has letters and other characters.
-// A shorter one could stand there by chance.
+// A secret is hidden in any text from distinctBytesMin on, or from mixedBytesMin if it has letters and other
+// characters. A shorter one could stand there by chance.
 const (
 	distinctBytesMin = 8
 	mixedBytesMin    = 6

@@ -53,7 +53,7 @@ order, and no partition stood still for long. The command finds the names of the
 With --topics 1 the only topic has no number, and is named prove-.
 
 Your own partitions are compared before and after, by their end offsets and by checksums of some records. They are only
-read. One that has lost records fails the proof; one that has moved and cannot be compared makes it inconclusive.
+read. One that has lost records fails the proof; one that cannot be read or compared makes it inconclusive.
 One that has no leader, or too few replicas in sync, for longer than --gap fails it too. A group whose committed offsets
 are gone or have gone back makes it inconclusive, unless --compare has an entry such as '*,except-group:console-*'.
 

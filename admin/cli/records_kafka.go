@@ -16,9 +16,9 @@ import (
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/client"
 	"github.com/ister-mq/ister/internal/feature/kafkalogin"
+	"github.com/ister-mq/ister/internal/leaf/cleartext"
 	"github.com/ister-mq/ister/internal/leaf/flagname"
 	"github.com/ister-mq/ister/internal/leaf/names"
-	"github.com/ister-mq/ister/internal/leaf/cleartext"
 )
 
 // addBrokerFlags declares the flags by which a command reaches any Kafka cluster.

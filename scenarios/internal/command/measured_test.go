@@ -65,12 +65,11 @@ aspects:
       - broker.kill: leader:out/0
       %s
       - {load.during: {load: steady, step: broker_kill}, expect: in_flight == 0}
-      - {cluster.status: , expect: offline == 1}
     criteria:
       - {id: safe, title: violations, metric: verify.violations, op: ==, value: 0}
 `
 	for last, want := range map[string]runfile.Verdict{
-		"": runfile.Pass, "- broker.wipe: leader:out/0": runfile.Inconclusive,
+		"- {cluster.status: , expect: offline == 1}": runfile.Pass, "- broker.wipe: leader:out/0": runfile.Fail,
 	} {
 		if r := ranUnlinted(t, fakecluster.Setup{}, fmt.Sprintf(file, last)); r.Verdict != want {
 			t.Errorf("%q: %s, want %s: %v", last, r.Verdict, want, r.Failures)

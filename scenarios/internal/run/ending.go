@@ -179,7 +179,7 @@ func (e *engine) readBack(ctx context.Context, stage string, w *workload) error 
 func (e *engine) concludeWorkload(ctx context.Context, w *workload, isOpen bool) {
 	why := w.gone
 	if isOpen && w.isAtRest {
-		// A read of a wiped partition would only run out of time. judgeLaterWipe tells of it.
+		// A read of a wiped partition would only run out of time. findOffline tells of it.
 		stranded, _ := e.env.Stranded(ctx, w.topics)
 		w.isFinal = stranded.IsWiped
 		isOpen = !stranded.IsWiped
@@ -192,9 +192,6 @@ func (e *engine) concludeWorkload(ctx context.Context, w *workload, isOpen bool)
 		if err != nil {
 			why = err.Error()
 		}
-	}
-	if w.isFinal {
-		e.hold(w.about())
 	}
 	if w.last != nil {
 		e.judgeTallies(w)
@@ -215,26 +212,13 @@ func (e *engine) concludeWorkload(ctx context.Context, w *workload, isOpen bool)
 		return
 	}
 	switch {
-	case w.isFinal:
-		e.judgeLaterWipe(ctx, w)
-	case why == "": // It was read while it went on, as the groups of a load that has a standby in its place.
+	case w.isFinal, why == "": // The groups of a load that has a standby in its place were read while they went on.
 		e.hold(w.about())
 	case e.mayLeaveUnread(w):
 		c := e.implicitCheck(w, "read_back", readBackTitle)
 		e.notJudged(c, w.about(), fmt.Sprintf("What happened to %s after it was last read back is not judged", w), why)
 	default:
 		e.judgeUnread(w, "read_back", why)
-	}
-}
-
-// judgeLaterWipe tells of a workload that cannot be read twice, if steps after its verifier have wiped every replica of
-// one of its partitions.
-func (e *engine) judgeLaterWipe(ctx context.Context, w *workload) {
-	if w.isRepeatable() || !w.isDisturbed || w.gone != "" {
-		return
-	}
-	if stranded, _ := e.env.Stranded(ctx, w.topics); stranded.IsWiped {
-		e.judgeUnread(w, "read_back", stranded.String()+"; put "+w.family.verifier+" after the last fault")
 	}
 }
 

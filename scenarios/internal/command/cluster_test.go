@@ -134,6 +134,7 @@ func TestAPassCoversTheCluster(t *testing.T) {
 			try(a, begin+later)
 		}
 	}
+	try(ailment{name: "a wipe", want: runfile.Pass, ends: true, logs: "ister broker: DISK_WIPED: data directory\n"}, begin)
 	const byHand = "{hand.run: {command: 'cd .', topics: [orders], watch: 0s"
 	try(ailment{want: runfile.Pass, says: "may have", ends: true, isInOrder: true}, byHand+"}}, "+begin)
 	harmless := strings.Replace(byHand, "cd .", "echo a; true", 1)

@@ -20,7 +20,7 @@ type Exit struct {
 	// Command is the id of a step whose shell command may have asked for it, or "".
 	Command string
 
-	isRemoval bool // the broker has logged that it was removed, after which it has to end
+	isRemoval bool // the broker has logged that it was removed or wiped, after which it has to end
 }
 
 // String says in one clause what happened.

@@ -12,7 +12,10 @@ import (
 const (
 	// removalText is in the error with which a removed broker ends, in every release.
 	removalText = "and must not serve again"
-	// removalTailBytes is how far from the end of a log that error is looked for.
+	// wipedText is in the one with which a wiped broker refuses to start. It may end just after the step
+	// that starts it.
+	wipedText = "ister broker: DISK_WIPED: "
+	// removalTailBytes is how far from the end of a log those errors are looked for.
 	removalTailBytes = 4 << 10
 )
 
@@ -30,7 +33,7 @@ func endsWithRemoval(log string) bool {
 	defer func() { _ = file.Close() }()
 	_, _ = file.Seek(-removalTailBytes, io.SeekEnd) // A shorter file is read from its start.
 	tail, _ := io.ReadAll(file)                     // What cannot be read excuses nothing.
-	return bytes.Contains(tail, []byte(removalText))
+	return bytes.Contains(tail, []byte(removalText)) || bytes.Contains(tail, []byte(wipedText))
 }
 
 // firstCrash is the first line of a broker's log that tells of a crash.

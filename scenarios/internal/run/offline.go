@@ -16,7 +16,7 @@ import (
 var aboutLeaders = runfile.About{Kind: "partitions", Subject: "the leaders of the partitions"}
 
 // outageState matches the codes by which a condition asks for a cluster that does not serve.
-var outageState = regexp.MustCompile(`\b(PARTITIONS_OFFLINE|QUORUM_LOST)\b`)
+var outageState = regexp.MustCompile(`\b(PARTITIONS_OFFLINE|QUORUM_LOST|NOT_READ)\b`)
 
 // findOffline finds the partitions that a run leaves without a leader.
 func (e *engine) findOffline(ctx context.Context) {
@@ -46,7 +46,7 @@ func (e *engine) findOffline(ctx context.Context) {
 		e.note(aboutLeaders, why+", as the file expects")
 	case err != nil:
 		e.unprove(aboutLeaders, why, "a last step that starts it, cluster.restart, or one that expects the outage: "+
-			`{cluster.health: {}, until: 'codes contains "QUORUM_LOST"'}`)
+			`{cluster.health: {}, expect: 'any(codes, # in ["QUORUM_LOST", "NOT_READ"])'}`)
 	case hindered != "" && !found.IsStranded:
 		e.unprove(aboutLeaders, why+provesNothing+hindered, "a leader for every partition")
 	case e.isLeftImpaired() && !found.IsStranded:

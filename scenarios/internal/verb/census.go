@@ -156,16 +156,24 @@ func (c Census) layoutsOfRun(ctx context.Context) (map[string]topicLayout, error
 	return layouts, err
 }
 
+// isDown reports a node whose broker does not run. That may be one which has lost the id with its data.
 func (c Census) isDown(node int64) bool {
-	name, isKnown := c.env.NameOf(node)
-	return isKnown && !c.env.runs(name)
+	if name, isKnown := c.env.NameOf(node); isKnown {
+		return !c.env.runs(name)
+	}
+	return slices.ContainsFunc(c.env.Cluster.Brokers(), func(b setups.Broker) bool {
+		former, _ := c.env.knownID(b.Name)
+		return former == node && !b.Running
+	})
 }
 
+// mayServe reports a node that runs and has its data. A new cluster on wiped brokers gives the same ids out again.
 func (c Census) mayServe(node int64) bool {
+	_, isInUse := c.env.NameOf(node)
 	c.env.mu.Lock()
-	isWiped := slices.Contains(c.env.wiped, node)
+	wasWiped := slices.Contains(c.env.wiped, node)
 	c.env.mu.Unlock()
-	return !isWiped && !c.isDown(node)
+	return (isInUse || !wasWiped) && !c.isDown(node)
 }
 
 // suspects has the layouts of the topics that may have a partition offline, by their Kafka names.

@@ -12,6 +12,7 @@ import (
 
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
+	"github.com/ister-mq/ister/broker/internal/registry"
 )
 
 // change is one request of a changing admin method, for TestEveryChangeHappensOnce.
@@ -331,6 +332,10 @@ func orphanedStore(r *adminRig) []any {
 // storedTopic takes such a store over, and gives the id of its topic.
 func storedTopic(r *adminRig) []any {
 	r.do("TakeOverStore", `{"location":%q}`, orphanedStore(r)...)
+	// A restore needs the schema registry, whose start reads every topic once in a cluster's life.
+	if _, err := r.controller().schemas.Change(r.t.Context(), registry.Reserve(2)); err != nil {
+		r.t.Fatal(err)
+	}
 	return fieldOf("id", "ListStoredTopics", `{}`)(r)
 }
 

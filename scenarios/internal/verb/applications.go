@@ -32,8 +32,7 @@ type applications struct {
 	from    map[int32]int64 // has the positions of the group in the backup.
 	clients []*kgo.Client
 	member  *kgo.Client
-	// joined is closed when the member has been given the partitions.
-	joined  chan struct{}
+	joined  *joinGate
 	answers chan produced
 	sent    int
 }
@@ -52,13 +51,13 @@ func startApplications(ctx context.Context, env *Env, m *backup.Manifest, topic,
 	if at < 0 || of < 0 {
 		return nil, fmt.Errorf("backup %s has no topic %q or no group %q for the applications", m.ID, topic, group)
 	}
-	a := &applications{saved: m.Topics[at], from: map[int32]int64{}, joined: make(chan struct{})}
+	a := &applications{saved: m.Topics[at], from: map[int32]int64{}, joined: &joinGate{done: make(chan struct{})}}
 	for _, p := range m.Groups[of].Offsets {
 		if p.Topic == topic {
 			a.from[p.Partition] = p.Offset
 		}
 	}
-	joined := sync.OnceFunc(func() { close(a.joined) })
+	joined := sync.OnceFunc(func() { close(a.joined.done) })
 	for _, own := range [][]kgo.Opt{{kgo.DisableIdempotentWrite()}, {}, {
 		kgo.ConsumerGroup(group), kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtEnd()),
 		kgo.HeartbeatInterval(200 * time.Millisecond), kgo.FetchMaxWait(200 * time.Millisecond),
@@ -113,17 +112,28 @@ func (a *applications) close() {
 	}
 }
 
+// joinGate is what an awaitedStore waits for.
+type joinGate struct {
+	// done is closed when the member has been given the partitions.
+	done chan struct{}
+	// read has the objects that were read once. That first read looks for schema ids, before the topic exists.
+	read sync.Map
+}
+
 // awaitedStore gives no chunk before the applications have found the topic, so that they meet it closed and empty
 // however small the backup is.
 type awaitedStore struct {
 	backup.Store
-	joined <-chan struct{}
+	joined *joinGate
 }
 
 // Get implements backup.Store.
 func (s awaitedStore) Get(ctx context.Context, name string, buf []byte) ([]byte, error) {
+	if _, wasRead := s.joined.read.LoadOrStore(name, true); !wasRead {
+		return s.Store.Get(ctx, name, buf)
+	}
 	select {
-	case <-s.joined:
+	case <-s.joined.done:
 		return s.Store.Get(ctx, name, buf)
 	case <-time.After(applicationsWait):
 		return nil, errors.New("the application did not join its group during the restore")

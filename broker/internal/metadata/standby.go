@@ -240,13 +240,21 @@ func (t *Topic) keeps(name string) string {
 	return value
 }
 
+// WithoutCompaction returns the settings with which a topic stops compacting, and deletes nothing that it kept before.
+func WithoutCompaction(t *Topic) map[string]string {
+	return map[string]string{
+		KeyCleanup: CleanupDelete, KeyRetentionMs: t.keeps(KeyRetentionMs), KeyRetentionBytes: t.keeps(KeyRetentionBytes),
+	}
+}
+
 // standbysKeepingUp configures the standbys of a topic in this cluster, so that they do not delete what the topic keeps
 // after a change. A standby that kept less than the topic before was told to, and stays as it is.
 func (im *Image) standbysKeepingUp(before, after *Topic) (records []Record) {
 	raised := slices.DeleteFunc(slices.Clone(keepingKeys), func(name string) bool {
 		return !KeepsMore(name, after.keeps(name), before.keeps(name))
 	})
-	if len(raised) == 0 {
+	stopsCompacting := before.Compacts() && !after.Compacts()
+	if len(raised) == 0 && !stopsCompacting {
 		return nil
 	}
 	for _, t := range im.SortedTopics() {
@@ -264,6 +272,9 @@ func (im *Image) standbysKeepingUp(before, after *Topic) (records []Record) {
 			if own == was || KeepsMore(name, own, was) && KeepsMore(name, now, own) {
 				changed.Config[name] = now
 			}
+		}
+		if stopsCompacting && changed.Compacts() {
+			maps.Copy(changed.Config, WithoutCompaction(&changed))
 		}
 		if !maps.Equal(changed.Config, t.Config) {
 			records = append(records, &TopicConfigured{ID: t.ID, Config: changed.Config})

@@ -194,3 +194,25 @@ func TestAStandbyKeepsUpWithItsSource(t *testing.T) {
 		}
 	}
 }
+
+func TestAStandbyStopsCompactingWithItsSource(t *testing.T) {
+	im := formed(t, Level4, NewNode{ID: 1, Levels: Supported})
+	im.Nodes[1].Fenced = false
+	uuids := byte(0)
+	env := Env{Now: time.Unix(1e9, 0), NewUUID: func() [16]byte { uuids++; return [16]byte{uuids} }}
+	name := func(s string) model.TopicName { return model.TopicName{Namespace: "default", Topic: s} }
+	for _, c := range []Command{
+		&CreateTopic{Name: name("orders"), Partitions: 1, Config: map[string]string{KeyCleanup: CleanupCompact}},
+		&CreateTopic{Name: name("copy"), Follows: &Source{Topic: "orders"}},
+		&AlterTopic{Name: name("orders"), Set: map[string]string{KeyCleanup: CleanupDelete}},
+	} {
+		d, err := Decide(im, c, env)
+		if err != nil {
+			t.Fatal(err)
+		}
+		im, _ = im.Apply(Batch{Base: im.Revision, Records: d.Records})
+	}
+	if copied := im.Topic(name("copy")); copied.Compacts() || copied.RetentionMs() != -1 {
+		t.Errorf("the standby has the settings %v", copied.Config)
+	}
+}

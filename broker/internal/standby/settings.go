@@ -63,6 +63,9 @@ func settingsToTake(t *metadata.Topic, theirs map[string]string, hasRegistry, is
 		}
 	}
 	policy, _ := t.Setting(metadata.KeyCleanup)
+	if policy == metadata.CleanupCompact && theirs[metadata.KeyCleanup] == metadata.CleanupDelete {
+		maps.Copy(out, metadata.WithoutCompaction(t))
+	}
 	expires := cmp.Or(out[metadata.KeyCleanup], policy) != metadata.CleanupCompact
 	if expires && theirs[metadata.KeyCleanup] == metadata.CleanupCompact { // The source deletes nothing for its age.
 		maps.Copy(out, settingsToTake(t, keepsAll, hasRegistry, isNew))

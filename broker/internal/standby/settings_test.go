@@ -54,7 +54,11 @@ func TestAStandbyDeletesNothingThatItsSourceMayKeep(t *testing.T) {
 		"the source stops expiring":   {own: policy("compact,delete"), theirs: policy("compact"), want: policy("compact")},
 		"the source begins to expire": {own: policy("compact"), theirs: policy("compact,delete")},
 		"it was told not to compact":  {own: policy("delete"), theirs: policy("compact"), want: ms("-1")},
-		"the login may not ask":       {err: kerr.TopicAuthorizationFailed, want: ms("-1")},
+		"the source stops compacting": {
+			own: policy("compact"), theirs: policy("delete"),
+			want: settings{metadata.KeyCleanup: "delete", metadata.KeyRetentionMs: "-1", metadata.KeyRetentionBytes: "-1"},
+		},
+		"the login may not ask": {err: kerr.TopicAuthorizationFailed, want: ms("-1")},
 		"a tiered one cannot compact": {
 			own: settings{metadata.KeyRemoteStorage: "true"}, theirs: policy("compact"), want: ms("-1"), isNew: true,
 		},

@@ -74,6 +74,9 @@ func Preflight(e membership.Evidence, req Request) (placement.Plan, refusal.Find
 			"report this")
 	}
 	found = append(found, plan.Findings...)
+	if req.Kind == metadata.OpMoveTopic && (plan.Empty() || req.To == model.NoNode) {
+		blockOnConflicts(found)
+	}
 	if req.Kind == metadata.OpUnload {
 		check, _ := membership.Judge(e, membership.ChangeDrain.Of(req.Node)) // The plan has refused an unknown node.
 		found = append(found, check.Findings...)
@@ -98,6 +101,16 @@ func Preflight(e membership.Evidence, req Request) (placement.Plan, refusal.Find
 	}
 	found.Sort()
 	return plan, found
+}
+
+// blockOnConflicts refuses a move that would leave the partitions of other operations out. Only an operation with a
+// target broker waits for those, and there is no operation without a first move.
+func blockOnConflicts(found refusal.Findings) {
+	for i, f := range found {
+		if f.Code == refusal.OperationConflict {
+			found[i].Severity = refusal.SeverityError
+		}
+	}
 }
 
 func (r Request) planOn(w placement.World) (placement.Plan, error) {

@@ -48,7 +48,7 @@ func MoveTopic(w World, topic model.TopicName, to model.NodeID, replicas bool) (
 		switch {
 		case p.locked:
 			s.find(refusal.OperationConflict, SeverityWarning, p.object(),
-				"an operation under way changes this partition; it is left to that", "wait for it, or cancel it, then plan again")
+				"an operation under way changes this partition", "wait for it, or cancel it, then plan again")
 		case p.sourceless():
 			s.find(refusal.NotInSync, SeverityError, p.object(),
 				"the partition is offline: no replica in sync is alive", "bring back a node that was in sync")

@@ -363,8 +363,8 @@ func topicMove(ctx context.Context, env *Env, in moveInputs) (moveOutputs, error
 	var answer *adminv1.MoveTopicResponse
 	err = poll(ctx, lookEvery, func() (done bool, waitingFor string, err error) {
 		answer, err = admin.Topics.MoveTopic(ctx, request)
-		// On a busy machine a sound broker may be fenced for a moment.
-		if client.IsReason(err, "NODE_UNREACHABLE") {
+		// On a busy machine a sound broker may be fenced for a moment, and a balancing move may hold a partition.
+		if client.IsReason(err, "NODE_UNREACHABLE") || client.IsReason(err, "OPERATION_CONFLICT") {
 			return false, err.Error(), nil
 		}
 		return true, "", err

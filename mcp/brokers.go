@@ -7,6 +7,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/ister-mq/ister/admin/adminv1"
+	"github.com/ister-mq/ister/internal/feature/ops"
 	"github.com/ister-mq/ister/internal/leaf/xslices"
 )
 
@@ -188,7 +189,12 @@ func rebalance(ctx context.Context, s *Server, in input) (*answer, error) {
 		return nil, err
 	}
 	r.Plan.Moves = nil
-	return started(r, "Rebalance", r.GetOperation(), r.GetAttached())
+	a, err := started(r, "Rebalance", r.GetOperation(), r.GetAttached())
+	if err != nil {
+		return nil, err
+	}
+	a.failed = ops.RebalanceResult(r.GetPlan()).Err()
+	return a, nil
 }
 
 func planUnload(ctx context.Context, s *Server, in input) (*effect, error) {

@@ -35,6 +35,8 @@ func (s *Server) awaitChange(ctx context.Context, in input, a *answer) (*answer,
 		if err != nil {
 			return nil, err
 		}
+		share, _ := cluster.ShareResult(ctx, begun.NodeID) // The summary has the findings.
+		a.failed = share.Err()
 		return a.ended(s.describeAdded(ctx, begun.NodeID), &adminv1.AddNodeResponse{Role: role}, "role")
 	case name == "cluster_decommission_cancel":
 		id := in.id("node_id")

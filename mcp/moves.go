@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/ister-mq/ister/admin/adminv1"
+	"github.com/ister-mq/ister/internal/feature/ops"
 )
 
 func movesTools() []tool {
@@ -45,28 +46,17 @@ func verifyReplicas(ctx context.Context, s *Server, in input) (*answer, error) {
 	if err != nil {
 		return nil, err
 	}
-	checks, out := all.GetPartitions(), &adminv1.VerifyReplicasResponse{Findings: all.GetFindings()}
-	out.Metadata = all.GetMetadata()
-	differing, unknown := 0, 0
-	for _, check := range checks {
-		differs := false
-		for _, p := range check.GetProblems() {
-			differs = differs || !p.GetUnknown()
-		}
-		switch {
-		case differs:
-			differing++
-		case len(check.GetProblems()) > 0:
-			unknown++
-		default:
-			continue
-		}
-		out.Partitions = append(out.Partitions, check)
-	}
+	v := ops.Verified(all)
+	out := &adminv1.VerifyReplicasResponse{Partitions: v.Problems, Findings: all.GetFindings(), Metadata: v.Metadata}
 	summary := fmt.Sprintf("%s compared: %d agree, %d differ, %d unknown",
-		plural(len(checks), "partition", "partitions"), len(checks)-differing-unknown, differing, unknown)
-	if forked := out.GetMetadata().GetDiffering(); len(forked) > 0 {
+		plural(v.Compared, "partition", "partitions"), v.Compared-v.Differing-v.Unknown, v.Differing, v.Unknown)
+	if forked := v.Metadata.GetDiffering(); len(forked) > 0 {
 		summary += fmt.Sprintf("; the metadata of brokers %v differs", forked)
 	}
-	return message(out, summary)
+	a, err := message(out, summary+obstaclesOf(v.Uncompared))
+	if err != nil {
+		return nil, err
+	}
+	a.failed = v.Err()
+	return a, nil
 }

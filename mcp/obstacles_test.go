@@ -39,6 +39,18 @@ func TestSummariesNameWhatKeepsReplicasFromMoving(t *testing.T) {
 	check(addNodeName, added.summary)
 }
 
+func TestAnUnknownResultIsAnErrorThatKeepsWhatWasFound(t *testing.T) {
+	t.Parallel()
+	cluster := newStub(t)
+	s := newTestServer(t, func(c *Config) { c.Endpoints = []string{cluster.url} })
+	c, _ := overPipes(t, s, revisions[2])
+	args := map[string]any{"tool": "replicas_verify", "args": map[string]any{"topic": "/default/away"}}
+	got := c.fails(callName, args, "REPLICAS_UNKNOWN")
+	if found, _ := got["partitions"].([]any); len(found) != 1 || got["retry"] != true {
+		t.Errorf("got %v, expected one partition, and that a retry may help", got)
+	}
+}
+
 func TestALeavingBrokerLeadsToWhatBlocksIt(t *testing.T) {
 	t.Parallel()
 	if call := lead(health.Finding{Code: "BROKER_LEAVING"}, health.Facts{}); call == nil || call.Tool != "cluster_departures" {

@@ -419,7 +419,12 @@ func (s *stub) ThrottleMoves(_ context.Context, r *adminv1.ThrottleMovesRequest)
 	return &adminv1.ThrottleMovesResponse{Throttle: &adminv1.MoveThrottle{Mode: r.GetMode(), BytesPerSecond: r.GetBytesPerSecond()}}, nil
 }
 
-func (s *stub) VerifyReplicas(context.Context, *adminv1.VerifyReplicasRequest) (*adminv1.VerifyReplicasResponse, error) {
+func (s *stub) VerifyReplicas(
+	_ context.Context, r *adminv1.VerifyReplicasRequest,
+) (*adminv1.VerifyReplicasResponse, error) {
+	if r.GetTopic() != "/default/away" {
+		return &adminv1.VerifyReplicasResponse{Partitions: []*adminv1.PartitionCheck{{Topic: "/default/clicks"}}}, nil
+	}
 	return &adminv1.VerifyReplicasResponse{Partitions: []*adminv1.PartitionCheck{
 		{Topic: "/default/clicks", Agreeing: []int32{1, 2, 3}},
 		{Topic: "/default/orders", Problems: []*adminv1.ReplicaProblem{{NodeId: 3, Unknown: true, Finding: &adminv1.Finding{Code: "NODE_UNREACHABLE"}}}},

@@ -85,28 +85,6 @@ type Created struct {
 	Expired []string
 }
 
-// Refusal is the error for a backup that was made without all that was asked for, or nil.
-func (c Created) Refusal() error {
-	switch {
-	case len(c.Denied) > 0:
-		return incomplete(c.Manifest.ID, c.Denied,
-			"let this user describe all topics and groups, as the role operator does, and remove what denies that "+
-				"(`ister admin acls list`)")
-	case len(c.Lost) > 0 && c.Manifest.lacks.isInStore:
-		return incomplete(c.Manifest.ID, c.Lost, "keep the older backups, the remote store and the brokers' "+
-			"disks: `ister admin cluster recover` brings a cluster back that reads the store")
-	case len(c.Lost) > 0:
-		return incomplete(c.Manifest.ID, c.Lost, "keep the older backups, and the disks of the brokers that are down")
-	case c.Manifest != nil && len(c.Manifest.unknownTails()) > 0:
-		return incomplete(c.Manifest.ID, c.Manifest.unknownTails(),
-			"keep the older backups, bring the other replicas back, and make a backup again")
-	case c.Manifest != nil && len(c.Manifest.Only) > 0 && len(c.Manifest.lacks.deleted) > 0:
-		return incomplete(c.Manifest.ID, c.Manifest.lacks.deletedWords(),
-			"keep the older backups that have what was deleted, and leave it out of --topic from now on")
-	}
-	return nil
-}
-
 // Create makes a backup of the topics named, or of all. What the caller may not see does not keep it from saving the
 // rest: see Created.Refusal.
 func Create(ctx context.Context, o Options, topics []string) (Created, error) {

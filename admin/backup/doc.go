@@ -33,6 +33,7 @@
 //	deleted.go    topics that are deleted while a backup runs
 //	create.go     Create: what to copy, and the manifest
 //	lacks.go      what a backup lacks, and which backup can replace which
+//	result.go     whether a backup or a restore has all that was asked for
 //	salvage.go    a backup of a cluster without a quorum
 //	plant_*.go    planted bugs, for the simulator to catch
 //	moment.go     the point in time that a backup shows

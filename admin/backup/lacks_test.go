@@ -22,13 +22,13 @@ var omissions = []omission{
 	{"schemas", func(c *Created) { c.Manifest.lacks.hiddenSubjects = 3 }, true, false},
 	{"topic settings", func(c *Created) { c.Manifest.lacks.hiddenConfigs = 1 }, true, false},
 	{"a tail", func(c *Created) { c.Manifest.Topics[0].Partitions[0].isTailUnknown = true }, true, false},
-	{"users", func(c *Created) { c.Manifest.Access = nil }, false, true},
-	{"group settings", func(c *Created) { c.Manifest.noteUnseen(groupSettingsWords) }, false, false},
-	{"broker settings", func(c *Created) { c.Manifest.noteUnseen(brokerSettingsWords) }, false, true},
-	{"namespaces", func(c *Created) { c.Manifest.noteUnseen(namespacesWords) }, false, true},
-	{"a restoring topic", func(c *Created) { c.Manifest.lacks.restoring = []string{"/default/r"} }, false, true},
+	{"users", func(c *Created) { c.Manifest.Access = nil }, true, true},
+	{"group settings", func(c *Created) { c.Manifest.noteUnseen(groupSettingsWords) }, true, false},
+	{"broker settings", func(c *Created) { c.Manifest.noteUnseen(brokerSettingsWords) }, true, true},
+	{"namespaces", func(c *Created) { c.Manifest.noteUnseen(namespacesWords) }, true, true},
+	{"a restoring topic", func(c *Created) { c.Manifest.lacks.restoring = []string{"/default/r"} }, true, true},
 	{"a deleted topic", func(c *Created) { c.Manifest.lacks.deleted = []string{"/default/d"} }, false, true},
-	{"a hold", func(c *Created) { c.Manifest.Consistent = false }, false, false},
+	{"a hold", func(c *Created) { c.Manifest.Consistent = false }, true, false},
 }
 
 // putLacking stores a backup as Create would after these omissions, and checks that it says so.
@@ -46,12 +46,42 @@ func putLacking(t *testing.T, store Store, hour int, only []string, omitted []om
 		}
 		made.noteLacks()
 		if !m.Consistent {
-			named-- // It has a warning of its own.
+			named-- // It has a field of its own.
 		}
 		if len(m.LeftOut) != named || client.IsReason(made.Refusal(), ReasonIncomplete) != fails {
 			t.Errorf("a backup of %v without %v lacks %q, and ends with %v", only, omitted, m.LeftOut, made.Refusal())
 		}
+		if (m.Result() != client.Whole) != fails {
+			t.Errorf("a backup of %v without %v is verified as %+v", only, omitted, m.Result())
+		}
 	})
+}
+
+func TestARestoreIsIncompleteIfItsBackupLacksWhatItWasAskedFor(t *testing.T) {
+	one := []string{"/default/a"}
+	always := []string{"topic settings", "a tail", "a hold"}
+	for _, restore := range []struct {
+		what   What
+		misses []string // besides always
+	}{
+		{What{}, []string{
+			"topics", "groups", "schemas", "group settings", "broker settings", "namespaces", "a restoring topic",
+		}},
+		{What{Topics: one}, []string{"groups", "schemas", "group settings"}},
+		{What{Topics: one, As: "/default/b"}, []string{"schemas"}},
+		{What{Topics: one, As: "/default/b", WithoutSchemas: true}, nil},
+	} {
+		for _, o := range omissions {
+			m := &Manifest{Consistent: true, Access: &Access{}, Topics: []Topic{{Partitions: make([]Partition, 1)}}}
+			made := Created{Manifest: m}
+			o.cause(&made)
+			made.noteLacks()
+			got := Restored{LeftOut: m.missingFor(restore.what)}.Result()
+			if want := slices.Contains(slices.Concat(always, restore.misses), o.name); (got != client.Whole) != want {
+				t.Errorf("%+v of a backup without %s: got %+v", restore.what, o.name, got)
+			}
+		}
+	}
 }
 
 // A schedule runs while its user's rights and the cluster's state change at random. A backup is pruned exactly when

@@ -71,7 +71,7 @@ func TestBackupSaysThatItLacksWhatItsMakerMayNotSee(t *testing.T) {
 	hidden := int32(2)
 	listed := &adminv1.ListTopicsResponse{Topics: []*adminv1.Topic{{Name: "/default/a"}}, Hidden: &hidden}
 	for _, named := range [][]string{nil, {"/default/a"}} {
-		m := &Manifest{}
+		m := &Manifest{Consistent: true}
 		var err error
 		if m.Topics, m.lacks, err = chooseTopics(listed, named); err != nil {
 			t.Fatal(err)

@@ -88,13 +88,6 @@ func partial(newest, older *Manifest, lacking []string) error {
 	}
 }
 
-func incomplete(id string, lacks []string, advice string) error {
-	return &client.Refusal{
-		Kind: adminv1.Refusal_PRECONDITION, Reason: ReasonIncomplete, Subject: id,
-		Message: fmt.Sprintf("backup %s was made, but lacks %s", id, someOf(lacks)), Advice: advice,
-	}
-}
-
 func nothingToSalvage() error {
 	return &client.Refusal{
 		Kind: adminv1.Refusal_UNAVAILABLE, Reason: "NO_CONTROLLER",

@@ -46,6 +46,8 @@ type Restored struct {
 	Occupied []string        `json:"occupied_topics,omitempty"`
 	Access   *AccessRestored `json:"access,omitempty"`
 	DryRun   bool            `json:"dry_run,omitempty"`
+	// LeftOut names what the restore was asked for and the backup lacks. See Result.
+	LeftOut []string `json:"left_out,omitempty"`
 	// ConfigLeftOut names the settings of brokers that were not set, because the cluster has topics of its own.
 	ConfigLeftOut []string `json:"broker_config_left_out,omitempty"`
 	// Schemas counts the versions that the schema registry did not have.
@@ -298,7 +300,7 @@ func (r *restore) openTopics(ctx context.Context) error {
 func (r *restore) result() Restored {
 	out := Restored{Backup: r.manifest.ID, Groups: len(r.groups()), Access: r.access, DryRun: r.what.DryRun}
 	out.Topics, out.ConfigLeftOut, out.Schemas = []RestoredTopic{}, r.configLeftOut, r.schemas
-	out.WithoutRemoteStore = r.lacksStore
+	out.WithoutRemoteStore, out.LeftOut = r.lacksStore, r.manifest.missingFor(r.what)
 	for _, t := range r.targets {
 		if t.found == occupied {
 			out.Occupied = append(out.Occupied, t.Name)

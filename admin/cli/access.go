@@ -253,10 +253,7 @@ Every broker remembers the last 1000 since its start, and writes all of them to 
 			if err != nil {
 				return err
 			}
-			for _, text := range unread {
-				fmt.Fprintln(c.stderr, "Not read: "+text)
-			}
-			return c.print(r, func(w io.Writer) {
+			err = c.print(r, func(w io.Writer) {
 				t := newTable("TIME", "WHO", "FROM", "OUTCOME", "METHOD", "REQUEST")
 				for _, e := range r.GetEntries() {
 					outcome := cmp.Or(e.GetReason(), e.GetOutcome())
@@ -272,6 +269,14 @@ Every broker remembers the last 1000 since its start, and writes all of them to 
 				}
 				t.print(w)
 			})
+			if err != nil || len(unread) == 0 {
+				return err
+			}
+			return client.Result{
+				Extent: client.Unknown, Reason: "NOT_READ",
+				Message: "entries may be missing: " + strings.Join(unread, "; "),
+				Advice:  "ask again when every broker answers, or read the logs of those that do not",
+			}.Err()
 		}),
 	}
 	c.Flags().Int32Var(&limit, "limit", limit, "how many at most, the newest first")

@@ -101,27 +101,10 @@ func (c *call) withStore(do func(backup.Options) error) error {
 	return do(backup.Options{Store: store, Progress: show})
 }
 
-// warnIfNotConsistent writes to the standard error, so that people see it also where a program reads the result.
-func (c *call) warnIfNotConsistent(m *backup.Manifest) {
-	if m.WithoutQuorum {
-		fmt.Fprintf(c.stderr, "Warning: Backup %s is of a cluster without a quorum. It may have parts of transactions "+
-			"and records that were never acknowledged, and has no users and ACLs. [BACKUP_NOT_CONSISTENT]\n", m.ID)
-	} else if !m.Consistent {
-		why := "Its maker was not allowed to hold commits and compaction: give that user the role operator."
-		if len(m.LeftOut) > 0 { // The manifest does not say which of the two it was.
-			why = "Either it lacks the end of a partition, " +
-				"or its maker needs the role operator to hold commits and compaction."
-		}
-		fmt.Fprintf(c.stderr, "Warning: Backup %s may have parts of transactions and lack keys of compacted topics. "+
-			"%s [BACKUP_NOT_CONSISTENT]\n", m.ID, why)
-	}
-}
-
-// warnOfLacks says what a backup was asked for and does not have.
-func (c *call) warnOfLacks(m *backup.Manifest) {
-	c.warnIfNotConsistent(m)
-	for _, what := range m.LeftOut {
-		fmt.Fprintf(c.stderr, "Warning: Backup %s lacks %s. [%s]\n", m.ID, what, backup.ReasonIncomplete)
+// warnOfDeleted writes to the standard error, so that people see it also where a program reads the result.
+func (c *call) warnOfDeleted(m *backup.Manifest) {
+	for _, what := range m.DeletedMeanwhile() {
+		_, _ = fmt.Fprintf(c.stderr, "Warning: Backup %s lacks %s.\n", m.ID, what)
 	}
 }
 
@@ -169,7 +152,7 @@ func (c *call) createBackup(o backupOptions) error {
 		return err
 	}
 	m := made.Manifest
-	c.warnOfLacks(m)
+	c.warnOfDeleted(m)
 	r := created{
 		Backup: m.ID, Topics: len(m.Topics), Groups: len(m.Groups),
 		Consistent: m.Consistent, Access: m.Access != nil, LeftOut: m.LeftOut,
@@ -201,8 +184,8 @@ goes on where it stopped: run the command again.
 Where the cluster has lost its quorum, it saves the best replica of each partition that a
 broker still has. Do that before 'ister admin cluster recover --unsafe'.
 
-Exit status 4 with BACKUP_INCOMPLETE: the backup was made, but without topics, their
-settings, groups or schemas that you may not see, or without records that no replica could give.`,
+Exit status 4 with BACKUP_INCOMPLETE: the backup was made, but lacks something, such as what
+you may not see or records that no replica could give, or it may have parts of transactions.`,
 		Example: `  ister admin backup create ` + placeExample + `
   ister admin backup create s3://company-backups/ister --rate 50MB`,
 		Args: oneArgument("LOCATION", placeExample),
@@ -223,6 +206,8 @@ type listed struct {
 	Consistent bool      `json:"consistent"`
 	Only       []string  `json:"only,omitempty"`
 	LeftOut    []string  `json:"left_out,omitempty"`
+
+	isIncomplete bool
 }
 
 func (b listed) note() string {
@@ -230,7 +215,7 @@ func (b listed) note() string {
 	if len(b.Only) > 0 {
 		notes = append(notes, "only the topics that were named")
 	}
-	if len(b.LeftOut) > 0 {
+	if b.isIncomplete {
 		notes = append(notes, "incomplete")
 	}
 	return strings.Join(notes, ", ")
@@ -257,7 +242,7 @@ func (a *app) backupListCommand() *cobra.Command {
 				}
 				one := listed{Backup: id, Cluster: m.Cluster, Began: m.Began, Topics: len(m.Topics), Groups: len(m.Groups)}
 				one.Records, one.Consistent = m.Offsets(), m.Consistent
-				one.Only, one.LeftOut = m.Only, m.LeftOut
+				one.Only, one.LeftOut, one.isIncomplete = m.Only, m.LeftOut, m.Result() != client.Whole
 				out = append(out, one)
 			}
 			return c.printPlain(out, func(w io.Writer) {
@@ -287,7 +272,7 @@ func (a *app) backupVerifyCommand() *cobra.Command {
 		Long: `Read a whole backup and check that every offset is there and every batch intact.
 It needs no cluster.
 
-Exit status 4: something is damaged or missing, and it says what.`,
+Exit status 4: something is damaged, or the backup was incomplete when it was made. It says what.`,
 		Example: "  ister admin backup verify " + placeExample,
 		Args:    oneArgument("LOCATION", placeExample),
 		RunE: a.runFor(backupTimeout, func(c *call) error {
@@ -296,7 +281,7 @@ Exit status 4: something is damaged or missing, and it says what.`,
 				if err != nil {
 					return err
 				}
-				c.warnOfLacks(m)
+				c.warnOfDeleted(m)
 				r, err := backup.Verify(c.context, with, m)
 				if err != nil {
 					return err
@@ -307,10 +292,7 @@ Exit status 4: something is damaged or missing, and it says what.`,
 						fmt.Fprintln(w, "  "+fault)
 					}
 				})
-				if err == nil && len(r.Faults) > 0 {
-					err = r.Refusal()
-				}
-				return err
+				return cmp.Or(err, r.Refusal(), m.Result().Err())
 			})
 		}),
 	}
@@ -339,7 +321,10 @@ the backup was made of still exists, the command refuses before it changes anyth
 With --access the users come back with their roles, and ACLs and quotas. A backup has no
 passwords: give each user a new one with 'ister admin users alter NAME --new-password'.
 Users that the cluster has are left alone, and authorization stays on or off. This also
-works after the topics are back.`,
+works after the topics are back.
+
+Exit status 4 with BACKUP_INCOMPLETE: what the backup has is back, but it lacks some of what
+was asked for.`,
 		Example: `  ister admin backup restore ` + placeExample + ` --dry-run
   ister admin backup restore ` + placeExample + ` --topic orders --as /default/orders-of-monday`,
 		Args: oneArgument("LOCATION", placeExample),
@@ -353,7 +338,7 @@ works after the topics are back.`,
 				if what.As, err = c.restoredName(what.As, m); err != nil {
 					return err
 				}
-				c.warnOfLacks(m)
+				c.warnOfDeleted(m)
 				if len(m.Only) > 0 && len(what.Topics) == 0 {
 					fmt.Fprintf(c.stderr, "Warning: Backup %s has only the topics that its maker named.\n", m.ID)
 				}
@@ -366,7 +351,7 @@ works after the topics are back.`,
 					}
 					return err
 				}
-				return cmp.Or(c.printPlain(r, func(w io.Writer) { printRestored(w, r) }), err)
+				return cmp.Or(c.printPlain(r, func(w io.Writer) { printRestored(w, r) }), err, r.Result().Err())
 			})
 		}),
 	}

@@ -63,8 +63,8 @@ type backupSchedule struct {
 	report        func(error)
 }
 
-// run returns a permanent error, or nil when it is stopped. When its time runs out while backups fail, it returns
-// their error.
+// run returns a permanent error, or nil when it is stopped. When its time runs out while backups fail or are
+// incomplete, it returns their error.
 func (s backupSchedule) run(ctx context.Context) error {
 	tick := time.NewTicker(s.every)
 	defer tick.Stop()
@@ -73,8 +73,11 @@ func (s backupSchedule) run(ctx context.Context) error {
 	for ctx.Err() == nil {
 		var retry <-chan time.Time
 		switch err := s.create(); {
-		case err == nil || client.IsReason(err, backup.ReasonIncomplete): // It was made, and has said what it lacks.
-			retryAfter, attemptsLeft, failure = backupRetryFirst, permanentFailuresMax, nil
+		case err == nil || client.IsReason(err, backup.ReasonIncomplete): // It was made.
+			retryAfter, attemptsLeft, failure = backupRetryFirst, permanentFailuresMax, err
+			if err != nil {
+				s.report(err)
+			}
 			// Backups matter more than room, so they go on also where nothing may be deleted.
 			if err := s.prune(); err != nil && ctx.Err() == nil {
 				s.report(err)

@@ -28,7 +28,7 @@ func TestScheduleEndsOnPermanentErrorsAndRetriesOthers(t *testing.T) {
 		ends    error
 	}{
 		"all works":          {[]error{nil}, "0+ 60+ 120+", nil},
-		"incomplete":         {[]error{incomplete}, "0+ 60+ 120+", nil},
+		"incomplete":         {[]error{incomplete}, "0+ 60+ 120+", incomplete},
 		"wrong usage":        {[]error{usage}, "0", usage},
 		"no topic":           {[]error{noTopic}, "0", noTopic},
 		"no bucket":          {[]error{away, noBucket}, "0 5", noBucket},

@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/ister-mq/ister/admin/adminv1"
+	"github.com/ister-mq/ister/internal/feature/ops"
 )
 
 func (a *app) brokersCommand() *cobra.Command {
@@ -84,14 +85,19 @@ func (a *app) rebalanceCommand() *cobra.Command {
 		Long: `Spread replicas and leaders evenly over the active brokers.
 
 The plan is shown and then carried out as an operation that survives a change of
-controller. While one is running, the same request attaches to it.`,
+controller. While one is running, the same request attaches to it.
+
+Partitions that are offline or at min ISR do not move. The others do, and the exit status is 4.`,
 		Args: noArguments,
 		RunE: a.run(func(c *call) error {
 			r, err := c.Brokers.Rebalance(c.context, &request)
 			if err != nil {
 				return err
 			}
-			return c.follow("rebalance", r, waits, explains)
+			if err := c.follow("rebalance", r, waits, explains); err != nil || r.GetDryRun() {
+				return err
+			}
+			return ops.RebalanceResult(r.GetPlan()).Err()
 		}),
 	}
 	c.Flags().Int32Var(&request.MaxMoves, "max-moves", 0, "the most partitions to touch (0: no bound)")

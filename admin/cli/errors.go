@@ -113,7 +113,6 @@ func reportOf(err error) report {
 	var usage *usageError
 	var unfinished *unfinishedError
 	var ended *endedError
-	var verify *verifyError
 	var unreachable *client.Unreachable
 	var notAdmin *client.NotAdmin
 	var partial *partialError
@@ -135,14 +134,6 @@ func reportOf(err error) report {
 		r.Kind, r.Subject = "PRECONDITION", operationName(ended.operation.GetOperationId())
 		r.Reason = cmp.Or(ended.operation.GetReason(), "OPERATION_"+ended.operation.GetState().String())
 		r.Advice = fmt.Sprintf("see `cluster operations show %s` for each move; then ask again, which plans anew", r.Subject)
-	case errors.As(err, &verify):
-		r.Kind, r.Reason, r.Advice = "UNAVAILABLE", "REPLICAS_UNKNOWN", "see above what each replica waits for, then verify again"
-		if verify.Differing > 0 {
-			r.Kind, r.Reason, r.Advice = "INTERNAL", "REPLICAS_DIFFER", "see above which replicas they are, and what makes them whole"
-		}
-		if verify.hasOnlyFork() {
-			r.Kind, r.Reason, r.Advice = "INTERNAL", "METADATA_DIFFERS", "see above what to do, then verify again"
-		}
 	case refusal != nil:
 		r.Kind, r.Reason, r.Subject, r.Message, r.Advice = refusal.Kind.String(), refusal.Reason, refusal.Subject, refusal.Message, refusal.Advice
 		r.About, r.Next = ifSet(refusal.About), ifSet(refusal.Next)

@@ -63,7 +63,6 @@ func isDenied(err error) bool {
 // ExitStatus of an error that a command returned.
 func ExitStatus(err error) int {
 	var unfinished *unfinishedError
-	var verify *verifyError
 	var partial *partialError
 	refusal := client.AsRefusal(err)
 	switch {
@@ -77,8 +76,6 @@ func ExitStatus(err error) int {
 		return unfinished.exit
 	case errors.As(err, new(*endedError)):
 		return ExitPrecondition
-	case errors.As(err, &verify):
-		return verify.exit()
 	case refusal != nil:
 		return exits[refusal.Kind]
 	case isDenied(err):

@@ -10,6 +10,7 @@ import (
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/adminv1/adminv1connect"
 	"github.com/ister-mq/ister/admin/client"
+	"github.com/ister-mq/ister/internal/feature/ops"
 )
 
 func TestABrokerWithAFullDiskDoesNotHaveItsShare(t *testing.T) {
@@ -28,6 +29,7 @@ func TestABrokerWithAFullDiskDoesNotHaveItsShare(t *testing.T) {
 type skipping struct {
 	adminv1connect.ClusterServiceClient
 	adminv1connect.ScalingServiceClient
+	adminv1connect.BrokersServiceClient
 	behind *wrapperspb.Int32Value
 	err    error
 }
@@ -44,18 +46,20 @@ func (o skipping) GetOnboarding(context.Context, *adminv1.GetOnboardingRequest) 
 	return &adminv1.Onboarding{Plan: &adminv1.Plan{Findings: []*adminv1.Finding{{Code: "NOT_IN_SYNC"}}}}, o.err
 }
 
-func TestOnlyAClusterKnownToBeWholeGivesNoWarningOfAMissingShare(t *testing.T) {
-	for cluster, want := range map[skipping]string{
-		{behind: wrapperspb.Int32(0)}:   "",
-		{behind: wrapperspb.Int32(1)}:   "may lack its share",
-		{}:                              "may lack its share",
-		{err: context.DeadlineExceeded}: "it is unknown",
+func (o skipping) ListBrokers(context.Context, *adminv1.ListBrokersRequest) (*adminv1.ListBrokersResponse, error) {
+	return &adminv1.ListBrokersResponse{}, o.err
+}
+
+func TestANewBrokerHasItsShareOnlyIfThatIsKnown(t *testing.T) {
+	for cluster, want := range map[skipping]int{
+		{behind: wrapperspb.Int32(0)}:   ExitOK,
+		{behind: wrapperspb.Int32(1)}:   ExitPrecondition,
+		{}:                              ExitPrecondition,
+		{err: context.DeadlineExceeded}: ExitUnavailable,
 	} {
-		var out strings.Builder
-		c := call{Client: &client.Client{Cluster: cluster, Scaling: cluster}, context: t.Context(), stderr: &out}
-		c.warnOfMissingShare(4)
-		if got := out.String(); !strings.Contains(got, want) || want == "" && got != "" {
-			t.Errorf("%+v: got %q, want %q", cluster, got, want)
+		c := ops.Cluster{Client: &client.Client{Cluster: cluster, Scaling: cluster, Brokers: cluster}}
+		if got, _ := c.ShareResult(t.Context(), 4); ExitStatus(got.Err()) != want {
+			t.Errorf("%+v: got %+v, want exit code %d", cluster, got, want)
 		}
 	}
 }

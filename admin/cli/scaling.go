@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -10,8 +11,6 @@ import (
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/client"
-	"github.com/ister-mq/ister/internal/feature/ops"
-	"github.com/ister-mq/ister/internal/leaf/xslices"
 )
 
 func (a *app) addBrokerCommand() *cobra.Command {
@@ -23,7 +22,10 @@ func (a *app) addBrokerCommand() *cobra.Command {
 ADDRESS is the admin address of a broker that was started with --join; brokers that
 wait are listed by cluster members. The controller does the rest by itself: the broker
 reads the metadata, votes if the cluster wants more voters, becomes active, and takes
-its share of leaders and replicas. Repeating the command is fine, also after a failure.`,
+its share of leaders and replicas. Repeating the command is fine, also after a failure.
+
+With --wait the exit status is 4 if an outage, a wrong address or a full disk keeps a part of
+its share from it. It is in service all the same.`,
 		Example: "  ister admin brokers add 10.0.0.4:50051 --wait",
 		Args:    oneArgument("ADDRESS", "10.0.0.4:50051"),
 		RunE: a.run(func(c *call) error {
@@ -34,14 +36,16 @@ its share of leaders and replicas. Repeating the command is fine, also after a f
 			if err != nil {
 				return err
 			}
+			share := client.Whole
 			if waits && !dryRun {
 				if err := c.ops().WaitInService(c.context, r.GetNodeId()); err != nil {
 					return err
 				}
-				c.warnOfMissingShare(r.GetNodeId())
-				c.warnOfShareObstacles(r.GetNodeId())
+				var obstacles []*adminv1.Finding
+				share, obstacles = c.ops().ShareResult(c.context, r.GetNodeId())
+				printFindings(c.advising(), obstacles)
 			}
-			return c.print(r, func(w io.Writer) {
+			err = c.print(r, func(w io.Writer) {
 				id := r.GetNodeId()
 				switch {
 				case dryRun:
@@ -53,6 +57,7 @@ its share of leaders and replicas. Repeating the command is fine, also after a f
 					fmt.Fprintf(w, "Broker %d was added. It catches up and gets its share by itself; `brokers list` shows how far it is.\n", id)
 				}
 			})
+			return cmp.Or(err, share.Err())
 		}),
 	}
 	dryRunFlag(c, &dryRun)
@@ -129,7 +134,8 @@ func (c *call) followReplacement(old int32, added *adminv1.AddNodeResponse, wait
 		return err
 	}
 	if waits {
-		c.warnOfShareObstacles(id)
+		obstacles, _ := c.ops().WhyBelowShare(c.context, id) // The old broker is gone, so the replacement is whole.
+		printFindings(c.advising(), obstacles)
 	}
 	return c.print(r, func(w io.Writer) {
 		if waits {
@@ -138,54 +144,6 @@ func (c *call) followReplacement(old int32, added *adminv1.AddNodeResponse, wait
 			fmt.Fprintf(w, "Broker %d takes the place of broker %d. `cluster decommission %d --wait` follows it to the end.\n", id, old, old)
 		}
 	})
-}
-
-// warnOfMissingShare tells that an outage or a wrong address has kept partitions from a new broker. The broker is in
-// service all the same.
-func (c *call) warnOfMissingShare(id int32) {
-	ctx, cancel := context.WithTimeout(c.context, 3*time.Second)
-	defer cancel()
-	members, _ := c.Cluster.ListMembers(ctx, &adminv1.ListMembersRequest{}) // The calls below report a failure.
-	member, _ := xslices.Find(members.GetMembers(), func(m *adminv1.Member) bool { return m.GetNodeId() == id })
-	if member.GetUnreachable() {
-		fmt.Fprintf(c.stderr, "Warning: broker %d gets its share only once it answers at its advertised address.\n", id)
-		fmt.Fprintln(c.advising(), "What to do: correct the address or open its port; `ister admin cluster health` names it.")
-		return
-	}
-	status, err := c.Cluster.GetStatus(ctx, &adminv1.GetStatusRequest{})
-	behind, offline := status.GetUnderReplicatedPartitions(), status.GetOfflinePartitions()
-	isKnown := err == nil && behind != nil && offline != nil
-	if isKnown && behind.GetValue()+offline.GetValue() == 0 {
-		return // The plan below reads every partition.
-	}
-	r, err := c.Scaling.GetOnboarding(ctx, &adminv1.GetOnboardingRequest{NodeId: id, MaxMoves: 1})
-	if err != nil {
-		c.warnOfUnknownShare(id, err)
-	} else if skipped := ops.SkippedByOutage(r); len(skipped) > 0 {
-		fmt.Fprintf(c.stderr, "Warning: broker %d may lack its share: in %s, %s.\n",
-			id, skipped[0].GetObject(), skipped[0].GetMessage())
-		if member.GetOwedShare() {
-			fmt.Fprintln(c.stderr, "It gets the rest by itself once all replicas are in sync.")
-			return
-		}
-		fmt.Fprintln(c.advising(), "What to do: run `ister admin brokers rebalance --wait` once all replicas are in sync.")
-	}
-}
-
-// warnOfShareObstacles tells that a new broker's own disk, limits or rack have kept partitions from it.
-func (c *call) warnOfShareObstacles(id int32) {
-	ctx, cancel := context.WithTimeout(c.context, 3*time.Second)
-	defer cancel()
-	obstacles, err := c.ops().WhyBelowShare(ctx, id)
-	if err != nil {
-		c.warnOfUnknownShare(id, err)
-	}
-	printFindings(c.advising(), obstacles)
-}
-
-func (c *call) warnOfUnknownShare(id int32, err error) {
-	fmt.Fprintf(c.stderr, "Warning: it is unknown whether broker %d has its share: %v.\n", id, err)
-	fmt.Fprintf(c.advising(), "What to do: run `ister admin cluster onboarding plan %d`.\n", id)
 }
 
 // knownBrokers are the brokers by id, for a command that does without them if the cluster gives no prompt answer.

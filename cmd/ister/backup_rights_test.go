@@ -43,13 +43,13 @@ func TestBackupNamesAllThatItsUserMayNotSee(t *testing.T) {
 		denied, flags, lacks string
 		status               int
 	}{
-		{"describe cluster:access", "", "users, ACLs and quotas", 0},
+		{"describe cluster:access", "", "users, ACLs and quotas", 4},
 		{"all topic:other", "", "1 topic", 4},
 		{"all group:*", "", "1 group", 4},
 		{"all group:*", "--topic orders", "1 group", 4},
 		{"all topic:Shared", "--topic orders", "1 subject", 4},
 		{"describe-configs topic:orders", "--topic orders", "the settings of 1 topic", 4},
-		{"describe-configs cluster", "", "the settings of brokers", 0},
+		{"describe-configs cluster", "", "the settings of brokers", 4},
 	} {
 		mustRun(t, "admin acls deny otto "+step.denied)
 		login("otto")

@@ -29,7 +29,7 @@ func TestBackupWithoutTheOperatorRoleWarnsWhereverItIsUsed(t *testing.T) {
 	mustRun(t, "admin access enable")
 	for _, step := range []struct {
 		user, command, want string
-		warns               bool
+		isIncomplete        bool
 	}{
 		{"rita", "create place --topic orders", "1 topic", true},
 		{"rita", "create place -o json", `"consistent": false`, true},
@@ -40,9 +40,11 @@ func TestBackupWithoutTheOperatorRoleWarnsWhereverItIsUsed(t *testing.T) {
 		{"otto", "verify place", "2 partitions", false},
 	} {
 		login(step.user)
-		stdout, stderr := mustRun(t, "admin backup "+step.command)
-		if !strings.Contains(stdout, step.want) || strings.Contains(stderr, "[BACKUP_NOT_CONSISTENT]") != step.warns {
-			t.Errorf("%+v: got %s%s", step, stdout, stderr)
+		var out bytes.Buffer
+		status := cli.Execute(t.Context(), newCommand(), strings.Fields("admin backup "+step.command), &out, &out)
+		saysSo := status == cli.ExitPrecondition && strings.Contains(out.String(), "BACKUP_INCOMPLETE")
+		if !strings.Contains(out.String(), step.want) || saysSo != step.isIncomplete || !saysSo && status != cli.ExitOK {
+			t.Errorf("%+v: got status %d: %s", step, status, &out)
 		}
 	}
 }

@@ -234,9 +234,7 @@ func haveEnoughVoters(members []*adminv1.Member, wanted int) bool {
 
 // SkippedByOutage lists the findings about partitions that a new broker cannot get, since other replicas are down.
 func SkippedByOutage(r *adminv1.Onboarding) []*adminv1.Finding {
-	return xslices.Filter(r.GetPlan().GetFindings(), func(f *adminv1.Finding) bool {
-		return f.GetCode() == "MIN_ISR_AT_RISK" || f.GetCode() == "NOT_IN_SYNC"
-	})
+	return xslices.Filter(r.GetPlan().GetFindings(), isSkippedByOutage)
 }
 
 // ShareObstacles lists the findings that keep replicas from a new broker itself, such as its disk or its rack.

@@ -1,6 +1,7 @@
 package verb
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -156,7 +157,10 @@ func createBackup(ctx context.Context, env *Env, _ none) (out backupOutputs, err
 		if out.Faults = int64(len(checked.Faults)); out.Faults > 0 {
 			out.Fault = checked.Faults[0]
 		}
-		return err
+		if err != nil || !m.Consistent { // The output consistent fails the step, unless the file expects that.
+			return err
+		}
+		return made.Refusal()
 	})
 	return out, err
 }
@@ -180,11 +184,11 @@ func restoreBackup(ctx context.Context, env *Env, in restoreInputs) (out restore
 		restored, err := backup.Restore(ctx, with, m, backup.What{})
 		out.Topics, out.Groups, out.TookMS = int64(len(restored.Topics)), int64(restored.Groups), since(start)
 		if err != nil || apps == nil {
-			return err
+			return cmp.Or(err, restored.Result().Err())
 		}
 		counts, err := apps.judge(ctx)
 		out.Written, out.Displaced, out.Read, out.Misread = counts.written, counts.displaced, counts.read, counts.misread
-		return err
+		return cmp.Or(err, restored.Result().Err())
 	})
 	return out, err
 }

@@ -1,6 +1,7 @@
 package verb
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"sort"
@@ -203,19 +204,37 @@ func (out *unloadOutputs) certify(c *adminv1.DrainCertificate) {
 	out.Certificate = fmt.Sprintf("%d leaders, %d replicas, %d moves, %d retiring", out.Leaders, out.Replicas, out.OpenMoves, out.Retiring)
 }
 
-func rebalance(ctx context.Context, env *Env, in rebalanceInputs) (rebalanceOutputs, error) {
+// catchUpPatience is how long a rebalance is repeated while it leaves partitions out. A broker that an earlier step has
+// restarted may still be catching up.
+const catchUpPatience = 15 * time.Second
+
+func rebalance(ctx context.Context, env *Env, in rebalanceInputs) (out rebalanceOutputs, err error) {
 	start := time.Now()
-	planned, operation, err := env.rebalance(ctx, &adminv1.RebalanceRequest{MaxMoves: int32(in.MaxMoves)})
+	err = poll(ctx, time.Second, func() (bool, string, error) {
+		out, err = rebalanceOnce(ctx, env, in)
+		mayRepeat := in.MaxMoves == 0 && time.Since(start) < catchUpPatience
+		if mayRepeat && client.IsReason(err, ops.ReasonRebalanceIncomplete) {
+			return false, err.Error(), nil
+		}
+		return true, "", err
+	})
+	return out, err
+}
+
+func rebalanceOnce(ctx context.Context, env *Env, in rebalanceInputs) (rebalanceOutputs, error) {
+	start := time.Now()
+	planned, answer, err := env.rebalance(ctx, &adminv1.RebalanceRequest{MaxMoves: int32(in.MaxMoves)})
 	if err != nil {
 		return rebalanceOutputs{}, err
 	}
+	operation := answer.GetOperation()
 	out := rebalanceOutputs{
 		Operation: int64(operation.GetOperationId()), Moves: planned.Moves, ReplicaMoves: planned.ReplicaMoves, LeaderMoves: planned.LeaderMoves,
 		Before: planned.Before, After: planned.After,
 	}
 	_, out.State, err = env.finish(ctx, start, operation)
 	out.TookMS = since(start)
-	return out, err
+	return out, cmp.Or(err, ops.RebalanceResult(answer.GetPlan()).Err())
 }
 
 func planRebalance(ctx context.Context, env *Env, in rebalanceInputs) (planOutputs, error) {
@@ -223,9 +242,10 @@ func planRebalance(ctx context.Context, env *Env, in rebalanceInputs) (planOutpu
 	return planned, err
 }
 
-// rebalance asks for a rebalance and returns its plan, and its operation when
-// there is one.
-func (e *Env) rebalance(ctx context.Context, request *adminv1.RebalanceRequest) (planOutputs, *adminv1.Operation, error) {
+// rebalance asks for a rebalance and returns its plan, and the whole answer.
+func (e *Env) rebalance(
+	ctx context.Context, request *adminv1.RebalanceRequest,
+) (planOutputs, *adminv1.RebalanceResponse, error) {
 	admin, err := e.Admin()
 	if err != nil {
 		return planOutputs{}, nil, err
@@ -241,7 +261,7 @@ func (e *Env) rebalance(ctx context.Context, request *adminv1.RebalanceRequest) 
 	return planOutputs{
 		Moves: int64(len(plan.GetMoves())), ReplicaMoves: int64(plan.GetReplicaMoves()), LeaderMoves: int64(plan.GetLeaderMoves()),
 		Before: e.leaderVector(plan.GetBefore()), After: e.leaderVector(plan.GetAfter()),
-	}, answer.GetOperation(), nil
+	}, answer, nil
 }
 
 func (e *Env) leaderVector(b *adminv1.Balance) string {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/client"
+	"github.com/ister-mq/ister/internal/feature/ops"
 	"github.com/ister-mq/ister/scenarios/internal/spec"
 	"github.com/ister-mq/ister/setups"
 )
@@ -45,8 +46,8 @@ type replicasInputs struct {
 type replicasOutputs struct {
 	Compared  int64   `json:"compared" doc:"partitions compared"`
 	Bytes     int64   `json:"bytes" doc:"bytes that each replica read, about"`
-	Differing int64   `json:"differing" doc:"partitions with a replica that differs or cannot be read"`
-	Unknown   int64   `json:"unknown" doc:"partitions with a replica that could not be compared, as one that has not caught up"`
+	Differing int64   `json:"differing" doc:"partitions with a replica that differs or cannot be read, and brokers whose metadata differs"`
+	Unknown   int64   `json:"unknown" doc:"partitions with a replica that could not be compared, and brokers' metadata or a remote store that could not"`
 	First     string  `json:"first" doc:"the first of both, in words"`
 	TookMS    float64 `json:"took_ms" doc:"until it was done"`
 }
@@ -150,34 +151,28 @@ func (out *spreadOutputs) look(topics kadm.TopicDetails, racks map[int32]string,
 
 func compareReplicas(ctx context.Context, _ *Env, admin *client.Client, in replicasInputs) (replicasOutputs, error) {
 	start := time.Now()
-	checks, err := admin.VerifyReplicas(ctx, in.Topic, nil)
+	all, err := admin.Verify(ctx, in.Topic, nil)
 	if err != nil {
 		return replicasOutputs{}, fmt.Errorf("compare replicas: %w", err)
 	}
-	if len(checks) == 0 {
+	if len(all.GetPartitions()) == 0 {
 		return replicasOutputs{}, errors.New("there is no partition whose replicas could be compared")
 	}
-	out := compared(checks)
+	out := compared(ops.Verified(all))
 	out.TookMS = since(start)
 	return out, nil
 }
 
-// compared sums the checks up.
-func compared(checks []*adminv1.PartitionCheck) replicasOutputs {
-	out := replicasOutputs{Compared: int64(len(checks))}
-	for _, check := range checks {
-		out.Bytes += check.GetBytes()
-		if len(check.GetProblems()) == 0 {
-			continue
-		}
-		if slices.ContainsFunc(check.GetProblems(), func(p *adminv1.ReplicaProblem) bool { return !p.GetUnknown() }) {
-			out.Differing++
-		} else {
-			out.Unknown++
-		}
-		if out.First == "" {
-			out.First = check.GetProblems()[0].GetFinding().GetMessage()
-		}
+// compared counts the metadata of a broker, and the remote store, like one partition each.
+func compared(v ops.Verification) replicasOutputs {
+	out := replicasOutputs{
+		Compared: int64(v.Compared), Bytes: v.Bytes,
+		Differing: int64(v.Differing + len(v.Metadata.GetDiffering())), Unknown: int64(v.Unknown + len(v.Uncompared)),
+	}
+	if len(v.Problems) > 0 {
+		out.First = v.Problems[0].GetProblems()[0].GetFinding().GetMessage()
+	} else if r := client.AsRefusal(v.Err()); r != nil {
+		out.First = r.Message
 	}
 	return out
 }

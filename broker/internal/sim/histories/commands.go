@@ -36,7 +36,12 @@ type outcome struct {
 	advice         advice.Advice // in stderr
 }
 
-func (o outcome) isDone() bool { return o.exit == cli.ExitOK }
+// isDone also accepts a new broker or a rebalance from which an outage keeps some partitions: all else is done then.
+func (o outcome) isDone() bool {
+	return o.exit == cli.ExitOK || o.exit == cli.ExitPrecondition && isUneven.MatchString(o.stderr)
+}
+
+var isUneven = regexp.MustCompile("SHARE_INCOMPLETE|REBALANCE_INCOMPLETE")
 
 // isUncertain reports that the command may have had its effect, or may have it yet.
 func (o outcome) isUncertain() bool {

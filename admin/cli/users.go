@@ -2,6 +2,7 @@ package cli
 
 import (
 	"cmp"
+	"crypto/rand"
 	"fmt"
 	"io"
 	"strings"
@@ -11,6 +12,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/ister-mq/ister/admin/adminv1"
+	"github.com/ister-mq/ister/admin/client"
 	"github.com/ister-mq/ister/internal/leaf/names"
 )
 
@@ -99,10 +101,21 @@ them or the old password.`,
 			if err := c.password(passwordFile, &request.Password); err != nil {
 				return err
 			}
+			// A new password ends the user's logins. So it is made here, where it is still known if the answer is lost.
+			made := ""
+			if request.GetNewPassword() && request.GetPassword() == "" {
+				made = rand.Text()
+				request.Password = made
+			}
 			r, err := c.Access.AlterUser(c.context, &request)
 			if err != nil {
+				isUnknown := client.AsRefusal(err) == nil || client.IsReason(err, client.ReasonOutcomeUnknown)
+				if made != "" && isUnknown {
+					_ = c.printPassword(&adminv1.AlterUserResponse{Password: made}, made, "That may be the password now.")
+				}
 				return err
 			}
+			r.Password = made
 			return c.printPassword(r, r.GetPassword(), fmt.Sprintf("%s has %s.", request.GetName(), rolesOf(r.GetUser())))
 		}),
 	}

@@ -51,27 +51,32 @@ func (s *State) Judge(p Principal, host string, a Action, r Resource) Decision {
 // look goes through the rules for exactly one principal. It reports true when a rule denies, which
 // decides.
 func (s *State) look(p Principal, host string, a Action, r Resource, found *Decision) bool {
-	if s.lookAt(place{p, r, Literal}, host, a, found) || s.lookAt(place{p, Resource{r.Type, Everybody}, Literal}, host, a, found) {
+	skipsSubjects := r == AccessPart && s.hasAdminRole(p)
+	lookAt := func(at Resource, pattern Pattern) bool {
+		return s.lookAt(place{p, at, pattern}, host, a, skipsSubjects, found)
+	}
+	if lookAt(r, Literal) || lookAt(Resource{r.Type, Everybody}, Literal) {
 		return true
 	}
 	if r.Type == Cluster {
-		return r != ClusterResource && s.lookAt(place{p, ClusterResource, Literal}, host, a, found)
+		return r != ClusterResource && lookAt(ClusterResource, Literal)
 	}
 	for _, l := range s.lengths[r.Type] {
 		if l.length > len(r.Name) {
 			break
 		}
-		if s.lookAt(place{p, Resource{r.Type, r.Name[:l.length]}, Prefixed}, host, a, found) {
+		if lookAt(Resource{r.Type, r.Name[:l.length]}, Prefixed) {
 			return true
 		}
 	}
 	return false
 }
 
-func (s *State) lookAt(at place, host string, a Action, found *Decision) bool {
+func (s *State) lookAt(at place, host string, a Action, skipsSubjects bool, found *Decision) bool {
 	for _, r := range s.found[at] {
 		switch {
 		case !r.counts(host) || !r.covers(a):
+		case skipsSubjects && r.Principal != at.principal:
 		case r.Effect == Deny:
 			*found = Decision{Rule: &r.Rule}
 			return true

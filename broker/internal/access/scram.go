@@ -128,17 +128,15 @@ func (s Scram) Accepts(m Mechanism, password string) bool {
 // as long as for one who does.
 var nobody = Scram{Salt: make([]byte, 16), Iterations: Iterations, StoredKey: make([]byte, sha256.Size), ServerKey: make([]byte, sha256.Size)}
 
-// acceptsPassword reports whether a user has this password for any mechanism. A wrong one takes the same work whichever
-// mechanisms the user has.
+// acceptsPassword reports whether a user has this password. Only the user's first mechanism counts: stored users may
+// have a replaced password as the credential of the second.
 func (s *State) acceptsPassword(name, password string) bool {
-	for _, m := range Mechanisms {
-		scram, has := s.Credentials(m, name)
-		if !has || IsTokenName(name) {
-			scram = nobody
-		}
-		if scram.Accepts(m, password) {
-			return true
+	if u := s.Users[name]; u != nil {
+		for _, m := range Mechanisms {
+			if scram, ok := u.Scram[m]; ok {
+				return scram.Accepts(m, password)
+			}
 		}
 	}
-	return false
+	return nobody.Accepts(ScramSHA256, password)
 }

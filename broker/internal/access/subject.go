@@ -4,6 +4,7 @@ import (
 	"encoding/hex"
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 )
 
@@ -11,6 +12,9 @@ import (
 // the holder is the user of the common name: User:anna. So that an ACL which is copied from Kafka protects, a deny for
 // a subject also counts for that user. An allow for a subject does not, since it would extend to every other subject
 // with that common name, and to the user's password.
+//
+// Such a deny never takes the management of access from a user with the role admin. It may have been stored while it had
+// no effect, and that user may be the only one who can remove it.
 
 // subjectStart matches the first attribute type of a distinguished name. OpenSSL writes a slash before it.
 var subjectStart = regexp.MustCompile(`(?i)^[ /]*(CN|OU?|L|ST?|C|DC|UID|STREET|E|EMAILADDRESS|SERIALNUMBER|T|TITLE|` +
@@ -67,6 +71,11 @@ func (r Rule) places() []place {
 		out = append(out, place{holder, r.Resource, r.Pattern})
 	}
 	return out
+}
+
+func (s *State) hasAdminRole(p Principal) bool {
+	u := s.Users[p.Name]
+	return p.Type == TypeUser && u != nil && slices.Contains(u.Roles, AdminRole)
 }
 
 // Holder returns who a client is that Kafka would call p. That is p, unless p is a subject and no user has that very

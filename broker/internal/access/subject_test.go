@@ -103,3 +103,20 @@ func TestExplainKnowsTheRightsToTheCluster(t *testing.T) {
 		}
 	}
 }
+
+func TestADenyForASubjectLocksNoAdminOut(t *testing.T) {
+	anna := User("anna")
+	for _, on := range []Resource{ClusterResource, AccessPart} {
+		for _, denied := range []Principal{User("CN=anna,O=Partner"), anna} {
+			for _, roles := range [][]string{nil, {AdminRole}} {
+				s := stored(t, Rule{denied, AnyHost, on, Literal, All, Deny})
+				s.Add(Rule{User(Everybody), AnyHost, ClusterResource, Literal, All, Allow})
+				s.Users[anna.Name] = &Account{Name: anna.Name, Roles: roles}
+				isSpared := denied != anna && roles != nil
+				if got := s.Judge(anna, AnyHost, Alter, AccessPart).Allowed; got != isSpared {
+					t.Errorf("with the roles %v and a deny for %v on %v, anna manages access: %v", roles, denied, on, got)
+				}
+			}
+		}
+	}
+}

@@ -196,7 +196,10 @@ func credentials(password string) (map[access.Mechanism]access.Scram, string, er
 
 // CreateUser makes a user.
 func (s accessService) CreateUser(ctx context.Context, request *adminv1.CreateUserRequest) (*adminv1.CreateUserResponse, error) {
-	command := &metadata.ChangeUser{Name: names.User(request.GetName()), New: true, Grant: s.roleNames(request.GetRoles())}
+	command := &metadata.ChangeUser{
+		Name: names.User(request.GetName()), New: true, Grant: s.roleNames(request.GetRoles()),
+		By: callerOf(ctx).proof,
+	}
 	made, err := setPassword(command, !request.GetWithoutPassword(), request.GetPassword())
 	if err != nil {
 		return nil, err

@@ -168,7 +168,7 @@ const tokenWait = 250 * time.Millisecond
 type caller struct {
 	principal access.Principal
 	host      string
-	// proof is the password or the token that the caller shows. noteOrigin has checked its certificate.
+	// proof is the password or the token that the caller shows, and the certificate of its connection.
 	proof access.Proof
 	// hasPassword reports that the caller has shown the user's password, and not only a token or a certificate.
 	hasPassword bool
@@ -182,6 +182,7 @@ func (s *service) who(ctx context.Context, o origin) (caller, error) {
 	if refusal.Is(err, refusal.LoginFailed) {
 		err = s.unlessOutOfDate(err)
 	}
+	c.proof.Certificate = o.certificate
 	return c, err
 }
 
@@ -269,7 +270,7 @@ func (s *service) checkAgain(c caller, request connect.AnyRequest) error {
 	if isChange(request) || !state.Enabled {
 		return nil
 	}
-	return c.proof.Check(state, nil, s.now())
+	return c.proof.Check(state, s.authorities(), s.now())
 }
 
 type callerKey struct{}

@@ -1,6 +1,7 @@
 package metadata
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -50,7 +51,7 @@ func TestAReplacedPasswordLeavesNothingBehind(t *testing.T) {
 		im = after(t, im, change, now)
 
 		for _, password := range []string{before[access.ScramSHA256], before[access.ScramSHA512], fresh} {
-			want := password != "" && (passwords[access.ScramSHA256] == password || passwords[access.ScramSHA512] == password)
+			want := password != "" && password == cmp.Or(passwords[access.ScramSHA256], passwords[access.ScramSHA512])
 			if _, err := im.Access.Login("anna", password, now); (err == nil) != want {
 				t.Fatalf("step %d: %q gives %v, the passwords are %v", step, password, err, passwords)
 			}

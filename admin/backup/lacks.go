@@ -126,7 +126,35 @@ func (m *Manifest) gaps() (found gaps) {
 	return found
 }
 
-// isReplacedBy reports whether one of the newer backups lacks no kind of thing that this backup has.
-func (g gaps) isReplacedBy(newer []gaps) bool {
-	return slices.ContainsFunc(newer, func(other gaps) bool { return other&^g == 0 })
+// extent is what pruning has to know of a backup's contents.
+type extent struct {
+	gaps   gaps
+	topics []string // sorted
+}
+
+func (m *Manifest) extent() extent {
+	e := extent{gaps: m.gaps()}
+	for _, t := range m.Topics {
+		e.topics = append(e.topics, t.Name)
+	}
+	slices.Sort(e.topics)
+	return e
+}
+
+// replaces reports whether a backup lacks no kind of thing that an older one has. If it has left topics out, a topic
+// that only the older one has may still exist.
+func (e extent) replaces(older extent) bool {
+	isMissing := func(topic string) bool {
+		_, isThere := slices.BinarySearch(e.topics, topic)
+		return !isThere
+	}
+	hasLeftTopicsOut := e.gaps&(gapTopics|gapRestoring) != 0
+	if hasLeftTopicsOut && slices.ContainsFunc(older.topics, isMissing) {
+		return false
+	}
+	return e.gaps&^older.gaps == 0
+}
+
+func (e extent) isReplacedBy(newer []extent) bool {
+	return slices.ContainsFunc(newer, func(other extent) bool { return other.replaces(e) })
 }

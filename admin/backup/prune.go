@@ -134,7 +134,7 @@ func (p *pruning) choose(ctx context.Context, found catalog, keep int,
 		isRead[e.backup] = true
 	}
 	var old []string
-	newer := map[string][]gaps{} // of the backups that stay, by series
+	newer := map[string][]extent{} // of the backups that stay, by series
 	for i, id := range slices.Backward(found.ids) {
 		p.seen[id] = true
 		m, err := load(ctx, p.store, id)
@@ -151,8 +151,8 @@ func (p *pruning) choose(ctx context.Context, found catalog, keep int,
 			return nil, err // What it needs is not known, so nothing may go.
 		case m.ID != id: // Somebody copied it, in order to keep it.
 			p.stays(m)
-		case len(newer[m.series()]) < keep || isRead[id] || isSpared(m) || !m.gaps().isReplacedBy(newer[m.series()]):
-			newer[m.series()] = append(newer[m.series()], m.gaps())
+		case len(newer[m.series()]) < keep || isRead[id] || isSpared(m) || !m.extent().isReplacedBy(newer[m.series()]):
+			newer[m.series()] = append(newer[m.series()], m.extent())
 			p.stays(m)
 		default:
 			old = append(old, id)

@@ -15,10 +15,17 @@ import (
 // because members are down, cordoned or drained. Only a cluster with fewer members lowers it.
 
 // members are the nodes that count towards the size of the cluster, whether they are up or not. A node does not count
-// before it was first activated, once it is on its way out, or once its successor is ready.
+// once it is on its way out, or once its successor is ready. Before its first activation it counts only while it is
+// about to take the place of a node that leaves.
 func (im *Image) members() []*Node {
-	replaced := im.replacedNodes()
-	return xslices.Filter(im.staying(), func(n *Node) bool { return n.State != NodeJoining && !replaced[n.ID] })
+	staying, replaced := im.staying(), im.replacedNodes()
+	isAnyLeaving := len(staying) < len(im.Nodes)
+	return xslices.Filter(staying, func(n *Node) bool {
+		if n.State == NodeJoining {
+			return isAnyLeaving && n.Goal == GoalServe
+		}
+		return !replaced[n.ID]
+	})
 }
 
 // replacedNodes are those whose successor is ready.

@@ -148,3 +148,16 @@ func TestInternalTopicsRegrowWhenANodeIsAdded(t *testing.T) {
 		}
 	}
 }
+
+func TestAReplacementDoesNotShrinkTheCluster(t *testing.T) {
+	im := formed(t, LevelNewest, NewNode{ID: 1}, NewNode{ID: 2})
+	c := &drawnCluster{T: t, image: im, members: 2}
+	c.apply(
+		&NodeChanged{Node: &Node{ID: 1, State: NodeActive}},
+		&NodeChanged{Node: &Node{ID: 2, State: NodeCordoned, Goal: GoalLeave, Fenced: true}},
+		&NodeChanged{Node: &Node{ID: 3, State: NodeJoining, Goal: GoalServe}},
+	)
+	if err := c.try(&CreateTopic{Name: inDefault("orders")}); !refusal.Is(err, refusal.NoPlacement) {
+		t.Errorf("got %v, expected NO_PLACEMENT until the successor is active", err)
+	}
+}

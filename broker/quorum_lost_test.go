@@ -102,8 +102,8 @@ func TestClusterIsRecoveredFromTwoOfFive(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer admin.Close()
-	confirm := func(confirmation string) error {
-		request := &adminv1.RecoverClusterRequest{Confirmation: confirmation}
+	confirm := func(confirmation string, acceptsLoss bool) error {
+		request := &adminv1.RecoverClusterRequest{Confirmation: confirmation, AcceptDataLoss: acceptsLoss}
 		return ignoreResult(admin.Cluster.RecoverCluster(c.context(), request))
 	}
 	var plan *adminv1.RecoverClusterResponse
@@ -118,11 +118,14 @@ func TestClusterIsRecoveredFromTwoOfFive(t *testing.T) {
 		if !slices.Equal(plan.Survivors, left) || len(plan.Lost) != 3 {
 			t.Fatalf("the plan is %v", plan)
 		}
-		if confirm("lose-0") == nil {
+		if confirm("lose-0", true) == nil {
 			t.Fatal("a cluster was recovered without the right confirmation")
 		}
+		if confirm(plan.Confirmation, false) == nil {
+			t.Fatal("records were given up although nobody accepted their loss")
+		}
 		started = time.Now()
-		err = confirm(plan.Confirmation)
+		err = confirm(plan.Confirmation, true)
 		return !client.IsReason(err, "STALE_REVISION")
 	})
 	c.mustNot(err)
@@ -265,7 +268,8 @@ func TestSecureClusterIsRecoveredWithoutItsVoters(t *testing.T) {
 		plan, err = admin.Cluster.RecoverCluster(c.context(), &adminv1.RecoverClusterRequest{DryRun: true})
 		return err == nil && len(plan.Lost) == 3
 	})
-	if _, err := admin.Cluster.RecoverCluster(c.context(), &adminv1.RecoverClusterRequest{Confirmation: plan.Confirmation}); err != nil {
+	request := &adminv1.RecoverClusterRequest{Confirmation: plan.Confirmation, AcceptDataLoss: true}
+	if _, err := admin.Cluster.RecoverCluster(c.context(), request); err != nil {
 		t.Fatal(err)
 	}
 	left.ready(t)

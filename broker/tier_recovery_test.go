@@ -118,7 +118,7 @@ func recoveredClusterFindsManifests(t *testing.T) {
 		plan, err = alone.admin.Cluster.RecoverCluster(c.context(), &adminv1.RecoverClusterRequest{DryRun: true})
 		return err == nil && len(plan.Lost) == 2
 	})
-	request := &adminv1.RecoverClusterRequest{Confirmation: plan.Confirmation}
+	request := &adminv1.RecoverClusterRequest{Confirmation: plan.Confirmation, AcceptDataLoss: true}
 	_, err = alone.admin.Cluster.RecoverCluster(c.context(), request)
 	c.mustNot(err)
 	survivor.ready(t)

@@ -3103,9 +3103,11 @@ type RecoverClusterRequest struct {
 	DryRun bool                   `protobuf:"varint,1,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
 	// confirmation is that of a dry run. It is good as long as the same brokers are lost
 	// and the same partitions lose records.
-	Confirmation  string `protobuf:"bytes,2,opt,name=confirmation,proto3" json:"confirmation,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Confirmation string `protobuf:"bytes,2,opt,name=confirmation,proto3" json:"confirmation,omitempty"`
+	// accept_data_loss is needed too if the dry run lists a damaged partition.
+	AcceptDataLoss bool `protobuf:"varint,3,opt,name=accept_data_loss,json=acceptDataLoss,proto3" json:"accept_data_loss,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *RecoverClusterRequest) Reset() {
@@ -3150,6 +3152,13 @@ func (x *RecoverClusterRequest) GetConfirmation() string {
 		return x.Confirmation
 	}
 	return ""
+}
+
+func (x *RecoverClusterRequest) GetAcceptDataLoss() bool {
+	if x != nil {
+		return x.AcceptDataLoss
+	}
+	return false
 }
 
 type RecoverClusterResponse struct {
@@ -4001,10 +4010,11 @@ const file_admin_adminv1_cluster_proto_rawDesc = "" +
 	"\x17GetDecommissionResponse\x129\n" +
 	"\n" +
 	"departures\x18\x01 \x03(\v2\x19.ister.admin.v1.DepartureR\n" +
-	"departures\"T\n" +
+	"departures\"~\n" +
 	"\x15RecoverClusterRequest\x12\x17\n" +
 	"\adry_run\x18\x01 \x01(\bR\x06dryRun\x12\"\n" +
-	"\fconfirmation\x18\x02 \x01(\tR\fconfirmation\"\xb4\x02\n" +
+	"\fconfirmation\x18\x02 \x01(\tR\fconfirmation\x12(\n" +
+	"\x10accept_data_loss\x18\x03 \x01(\bR\x0eacceptDataLoss\"\xb4\x02\n" +
 	"\x16RecoverClusterResponse\x12\x17\n" +
 	"\adry_run\x18\x01 \x01(\bR\x06dryRun\x12\"\n" +
 	"\fconfirmation\x18\x02 \x01(\tR\fconfirmation\x12\x17\n" +

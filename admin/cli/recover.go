@@ -25,7 +25,8 @@ restarted. Brokers that do not answer are given up: their replicas are made anew
 others, and they are told to stop when they come back.
 
 Without --confirm, or with --dry-run, nothing is changed. The command then says what is
-lost, and which confirmation to give.`,
+lost, and which confirmation to give. If a partition would lose records, --accept-data-loss
+is needed too.`,
 		Example: `  ister admin cluster recover --unsafe --dry-run
   ister admin cluster recover --unsafe --confirm lose-1f2e3d4c`,
 		Args: noArguments,
@@ -45,14 +46,24 @@ lost, and which confirmation to give.`,
 			}
 			return &client.Refusal{
 				Kind: adminv1.Refusal_PRECONDITION, Reason: adminv1.Reason_UNCLEAN_ELECTION_REFUSED.String(), Subject: "confirmation",
-				Message: "the cluster was not recovered: the loss is not confirmed", Advice: "repeat the command with --confirm " + r.GetConfirmation(),
+				Message: "the cluster was not recovered: the loss is not confirmed", Advice: "repeat the command with " + confirmationFlags(r),
 			}
 		}),
 	}
 	c.Flags().BoolVar(&unsafe, "unsafe", false, "needed, since changes and records may be lost")
 	c.Flags().StringVar(&request.Confirmation, "confirm", "", "do it, and lose what the dry run with this confirmation named")
+	c.Flags().BoolVar(&request.AcceptDataLoss, "accept-data-loss", false, "give up the records that no survivor has")
 	dryRunFlag(c, &request.DryRun)
 	return c
+}
+
+// confirmationFlags are those that carry out the recovery of a dry run.
+func confirmationFlags(r *adminv1.RecoverClusterResponse) string {
+	flags := "--confirm " + r.GetConfirmation()
+	if len(r.GetDamaged()) > 0 {
+		flags += " --accept-data-loss"
+	}
+	return flags
 }
 
 func printRecovery(w io.Writer, r *adminv1.RecoverClusterResponse, command string) {
@@ -89,7 +100,7 @@ func printRecovery(w io.Writer, r *adminv1.RecoverClusterResponse, command strin
 	}
 	fmt.Fprintln(w)
 	if r.GetDryRun() {
-		fmt.Fprintf(w, "Nothing was changed. If the lost brokers can never be started again:\n  %s --unsafe --confirm %s\n", command, r.GetConfirmation())
+		fmt.Fprintf(w, "Nothing was changed. If the lost brokers can never be started again:\n  %s --unsafe %s\n", command, confirmationFlags(r))
 		return
 	}
 	fmt.Fprintf(w, "The cluster goes on: broker %d is the controller, and the others follow it.\n", r.GetNodeId())

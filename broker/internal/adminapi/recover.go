@@ -117,6 +117,10 @@ func (s clusterService) RecoverCluster(ctx context.Context, request *adminv1.Rec
 			"see on a dry run what is lost; it gives the confirmation")
 	case request.GetConfirmation() != out.GetConfirmation():
 		return nil, refusal.New(refusal.StaleRevision, "confirmation", "other brokers or partitions are lost than those that were confirmed", "look at a dry run again")
+	case len(plan.Damaged) > 0 && !request.GetAcceptDataLoss():
+		return nil, refusal.New(refusal.UncleanRefused, "accept_data_loss",
+			"some partitions have no complete copy left, and would lose acknowledged records",
+			"see on a dry run which; to give their records up, add --accept-data-loss")
 	}
 	return out, s.backend.RecoverCluster(ctx, plan)
 }

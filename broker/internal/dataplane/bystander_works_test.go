@@ -53,7 +53,7 @@ var otherWorkers = map[string]string{
 	"it runs when the node serves no topic":    "closeLogs stop KeepForked closeAll",
 	"it only asks other nodes":                 "noteStalls goneLoop probeFenced tellLeaders askInflow probe",
 	"it only keeps the store's own objects":    "reachLoop tierClockLoop catalogLoop heartbeatLoop writeCatalog",
-	"it only reads the store":                  "auditStore auditAll awaitsAudit checkCopy eachQuery",
+	"it only reads the store":                  "auditStore auditAll awaitsAudit checkCopy eachQuery Sample",
 	"it restores topics that have no log yet":  "storedTopics Restore",
 	"it holds single logs, as compaction does": "lostProducersLoop forkNotesLoop agreeLoop agreeOnStarts",
 	"it syncs single logs, as marker does":     "checkpointer checkpoint trickler",

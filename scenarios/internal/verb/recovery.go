@@ -12,6 +12,8 @@ import (
 
 type recoverInputs struct {
 	Within time.Duration `json:"within" default:"30s" doc:"how long it may take until the loss is seen, and again until the survivors serve"`
+
+	AcceptDataLoss bool `json:"accept_data_loss" doc:"give up the records that no survivor has"`
 }
 
 type recoverOutputs struct {
@@ -40,7 +42,7 @@ func init() {
 	define(meta{
 		name: "cluster.recover", needs: []setups.Ability{setups.AbilityAdmin}, risk: spec.Destructive, disturbs: true,
 		doc:     "Recover a cluster that has lost most of its voters for good, from the brokers that are left.",
-		command: "ister admin cluster recover --unsafe --dry-run; ister admin cluster recover --unsafe --confirm <what it printed>",
+		command: "ister admin cluster recover --unsafe --dry-run; ister admin cluster recover --unsafe --confirm <what it printed>[ --accept-data-loss?accept_data_loss]",
 		note:    "{survivors} brokers go on, {lost} are given up, {damaged} of {partitions} partitions are damaged, {took_ms} ms",
 	}, clusterRecover, nil)
 	define(meta{
@@ -78,7 +80,8 @@ func clusterRecover(ctx context.Context, env *Env, in recoverInputs) (recoverOut
 		return out, err
 	}
 	start := time.Now()
-	if _, err := admin.Cluster.RecoverCluster(ctx, &adminv1.RecoverClusterRequest{Confirmation: plan.GetConfirmation()}); err != nil {
+	request := &adminv1.RecoverClusterRequest{Confirmation: plan.GetConfirmation(), AcceptDataLoss: in.AcceptDataLoss}
+	if _, err := admin.Cluster.RecoverCluster(ctx, request); err != nil {
 		return out, fmt.Errorf("recover the cluster: %w", err)
 	}
 	serves, cancelServes := context.WithTimeout(ctx, in.Within)

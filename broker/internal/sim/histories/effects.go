@@ -1,6 +1,7 @@
 package histories
 
 import (
+	"fmt"
 	"math"
 	"slices"
 	"strconv"
@@ -121,7 +122,8 @@ func recoversCluster(h *history, s *site, i invocation, run func(...string) outc
 				h.lose(s, p.GetTopic(), int(p.GetPartition()), max(p.GetLogEndOffset(), p.GetStoredEndOffset()))
 			}
 		}
-		o = run(i.with("--confirm", said.GetConfirmation())...)
+		accept := fmt.Sprint("--accept-data-loss=", len(said.GetDamaged()) > 0)
+		o = run(i.with("--confirm", said.GetConfirmation(), accept)...)
 	})
 	return o
 }

@@ -182,7 +182,7 @@ func (o *operator) recoverCluster() bool {
 	return o.do("recover the cluster", func(ctx context.Context, url string) error {
 		plan, err := o.nodes(url).RecoverCluster(ctx, &adminv1.RecoverClusterRequest{DryRun: true})
 		if err == nil {
-			request := &adminv1.RecoverClusterRequest{Confirmation: plan.GetConfirmation()}
+			request := &adminv1.RecoverClusterRequest{Confirmation: plan.GetConfirmation(), AcceptDataLoss: true}
 			_, err = o.nodes(url).RecoverCluster(ctx, request)
 		}
 		return err

@@ -47,6 +47,9 @@ func (c *copying) compare(ctx context.Context, p *part) error {
 			one.Problem = fmt.Sprintf("the standby has a record at offset %d and waits for the source to show it; "+
 				"if it was lost there, promote the standby to keep it, or delete the standby with that record and follow anew", last)
 		})
+	case !got.isOutside && len(got.records) == 0:
+		// The source may be waiting for its remote store. There is nothing to compare yet.
+		p.pause = time.Now().Add(heldPause)
 	default:
 		isOther, err := differ(own, got.records)
 		if err != nil {

@@ -62,6 +62,7 @@ func TestOtherRecordsAtTheSameOffsetsAreSeen(t *testing.T) {
 		{"the same value of another time", last("b", 9, record.None), false, true},
 		{"a marker", has(marker(4, 7, true)), false, true},
 		{"the source is shorter", fetched{isOutside: true, stable: 2, end: 2}, false, true},
+		{"nothing yet, as from a slow store", has(nil), false, false},
 		{"not committed there", fetched{stable: 4}, false, false},
 	} {
 		for _, end := range []model.Offset{5, 6, 1000} {

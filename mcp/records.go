@@ -159,6 +159,7 @@ func readTopic(ctx context.Context, s *Server, in input) (*answer, error) {
 	q := records.Query{
 		Topic: topic.GetKafkaName(), Partition: records.AllPartitions, From: cmp.Or(in.text("from"), records.Latest),
 		Contains: in.text("contains"), Limit: int(in.number("limit")), Codec: records.NewCodec(s.admin.Schemas()),
+		AwaitsTransactions: true,
 	}
 	if in.text("from") == "" && q.Contains != "" {
 		q.From = records.Earliest
@@ -199,7 +200,7 @@ func readTopic(ctx context.Context, s *Server, in input) (*answer, error) {
 		args["cursor"], args["limit"] = out.Cursor, q.Limit
 		a.summary, a.next = a.summary+"; the end is not reached", []step{{in.tool.name, args, "reads on"}}
 	}
-	a.body = out
+	a.body, a.failed = out, page.Result().Err()
 	return a, nil
 }
 

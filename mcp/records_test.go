@@ -220,7 +220,7 @@ func TestRecordsAreReadWhereTheEndIsUnknown(t *testing.T) {
 			return r.(*kmsg.ListOffsetsRequest).Topics[0].Partitions[0].Timestamp != earliest
 		},
 	})
-	got := fmt.Sprint(c.ok("records_read", map[string]any{"name": "orders"}))
+	got := fmt.Sprint(c.fails("records_read", map[string]any{"name": "orders"}, "NOT_FINISHED"))
 	for _, want := range []string{"value:tea", "at least 1 offsets", "partition 1 has committed records from offset 1 on"} {
 		if !strings.Contains(got, want) {
 			t.Errorf("%q is not in %s", want, got)

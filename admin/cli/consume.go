@@ -11,18 +11,15 @@ import (
 	"net"
 	"slices"
 	"strconv"
-	"sync"
 	"time"
 	"unicode/utf8"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/ister-mq/ister/admin/adminv1"
+	"github.com/ister-mq/ister/admin/client"
 	"github.com/ister-mq/ister/internal/feature/records"
-	"github.com/ister-mq/ister/internal/leaf/rawkafka"
 	"github.com/ister-mq/ister/internal/leaf/text"
 	"github.com/ister-mq/ister/internal/leaf/userinput"
 )
@@ -30,11 +27,11 @@ import (
 // partitionsEvery is how often a consumer looks for partitions that were added. Somebody waits for their records.
 const partitionsEvery = 5 * time.Second
 
-// quietMax ends --until-end where the last offsets of a partition hold no record, as after compaction.
-const quietMax = 5 * time.Second
-
-// fetchWait is how long a broker without records takes to say so. It does that several times within quietMax.
+// fetchWait bounds how long a partition that was added or moved waits behind the fetch that is under way.
 const fetchWait = time.Second
+
+// commitWait bounds the last commit of a group's offsets.
+const commitWait = 5 * time.Second
 
 type consumeOptions struct {
 	from      string
@@ -61,6 +58,10 @@ value_base64.
 A key or a value in the wire format of a schema registry is printed as JSON, unless --raw is
 given or the format is for exact bytes (%V, %v{hex}, %v at its end). --output json keeps the
 bytes, and adds key_json, key_schema, value_json and value_schema.
+
+With --until-end the exit status is 0 only if every committed record was printed that was there
+at the start. The command waits for open transactions and slow brokers, and gives up when it
+has made no progress for --timeout.
 
 With --group the records are shared with the group's other members, and the group
 commits its offsets, so that it resumes where this command stopped.`,
@@ -93,7 +94,6 @@ func (c *call) consume(o consumeOptions) error {
 	if err != nil {
 		return c.unreadable("--from", o.from, orTime("earliest, latest, an offset, -N, an age such as 15m or 7d", err))
 	}
-	start := startAt(from)
 	formatter, err := kgo.NewRecordFormatter(o.format)
 	if err != nil {
 		return c.wrong("--format", fmt.Sprintf("%q (%v)", o.format, err), "a layout such as '%p %o %v\\n'")
@@ -112,14 +112,100 @@ func (c *call) consume(o consumeOptions) error {
 	if o.group != "" {
 		c.announceKafkaChange() // It commits offsets.
 	}
-	heard := &fetchAnswers{}
-	refusals := &records.Refusals{}
+	p := &printer{left: o.count, decoder: decoder, print: c.recordPrinter(formatter)}
 	polling, stop := context.WithCancelCause(c.command.Context())
 	defer stop(nil)
+	if o.untilEnd {
+		err = c.consumeUntilEnd(polling, t, o.partition, from, p, kgo.WithHooks(onRefusedLogin(stop)))
+	} else {
+		err = c.consumeOnward(polling, t, o, startAt(from), p, kgo.WithHooks(onRefusedLogin(stop)))
+	}
+	if cause := context.Cause(polling); isRefusedLogin(cause) {
+		return cause
+	}
+	return err
+}
+
+// recordPrinter writes a record in the layout of --format, or as JSON.
+func (c *call) recordPrinter(formatter *kgo.RecordFormatter) func(*kgo.Record, [2]*records.Decoded) error {
+	if c.output == formatTable {
+		return func(r *kgo.Record, decoded [2]*records.Decoded) error {
+			_, err := c.stdout.Write(formatter.AppendRecord(nil, withJSON(r, decoded)))
+			return err
+		}
+	}
+	var line bytes.Buffer
+	encoder := json.NewEncoder(&line)
+	encoder.SetEscapeHTML(false)
+	return func(r *kgo.Record, decoded [2]*records.Decoded) error {
+		line.Reset()
+		if err := encoder.Encode(consumedOf(r).with(decoded[0], decoded[1])); err != nil {
+			return err
+		}
+		_, err := c.stdout.Write(text.JSON(line.Bytes()))
+		return err
+	}
+}
+
+// consumeUntilEnd prints what the topic holds now. It prints what it can even if it must fail for the rest.
+func (c *call) consumeUntilEnd(
+	ctx context.Context, t target, partition int32, from userinput.Position, p *printer, hooks kgo.Opt,
+) error {
+	kafka, err := t.connect(hooks)
+	if err != nil {
+		return err
+	}
+	defer kafka.Close()
+	patience := c.patience()
+	present, err := c.locate(kafka, t, partition, from)
+	if err != nil {
+		return err
+	}
+	err = present.Each(ctx, patience, func(r *kgo.Record) error { return p.take(ctx, r) })
+	switch {
+	case errors.Is(err, errCounted):
+		return nil
+	case errors.Is(err, records.ErrOpenTransaction):
+		return client.Result{
+			Extent: client.Unknown, Reason: "NOT_FINISHED", Subject: t.topic.GetName(),
+			Message: err.Error(), Advice: records.OpenTransactionAdvice,
+		}.Err()
+	case errors.As(err, new(*records.UnreadError)):
+		return orNotServed(err)
+	}
+	return err
+}
+
+// locate finds the offsets that are to be read.
+func (c *call) locate(kafka *kgo.Client, t target, partition int32, from userinput.Position) (records.Present, error) {
+	present, err := records.Locate(c.context, kafka, t.topic.GetKafkaName(), partition, from)
+	if interrupt := c.command.Context().Err(); interrupt != nil { // The Kafka client may report it as anything.
+		return present, interrupt
+	}
+	count := int(t.topic.GetPartitionCount())
+	if err == nil && partition == records.AllPartitions && present.Partitions() < count {
+		err = fmt.Errorf("a broker knows only %d of the topic's %d partitions yet", present.Partitions(), count)
+	}
+	return present, orNotServed(err)
+}
+
+// orNotServed blames the brokers for a failed read, unless it was refused or interrupted.
+func orNotServed(err error) error {
+	if err == nil || isDenied(err) || errors.Is(err, context.Canceled) {
+		return err
+	}
+	return notServed(err)
+}
+
+// consumeOnward prints records as they come.
+func (c *call) consumeOnward(
+	ctx context.Context, t target, o consumeOptions, start kgo.Offset, p *printer, hooks kgo.Opt,
+) error {
+	refusals := &records.Refusals{}
 	options := []kgo.Opt{
-		kgo.ConsumeStartOffset(start), kgo.ConsumeResetOffset(start), kgo.KeepControlRecords(), kgo.FetchIsolationLevel(kgo.ReadCommitted()),
-		kgo.MetadataMaxAge(partitionsEvery), kgo.FetchMaxWait(fetchWait), kgo.WithHooks(heard, onRefusedLogin(stop)),
-		kgo.WithLogger(refusals),
+		kgo.ConsumeStartOffset(start), kgo.ConsumeResetOffset(start), kgo.FetchIsolationLevel(kgo.ReadCommitted()),
+		kgo.KeepControlRecords(), kgo.MetadataMaxAge(partitionsEvery), kgo.FetchMaxWait(fetchWait),
+		kgo.WithLogger(refusals), hooks,
 	}
 	topic := t.topic.GetKafkaName()
 	switch {
@@ -130,45 +216,19 @@ func (c *call) consume(o consumeOptions) error {
 	default:
 		options = append(options, kgo.ConsumeTopics(topic))
 	}
-	client, err := t.connect(options...)
+	kafka, err := t.connect(options...)
 	if err != nil {
 		return err
 	}
-	defer client.Close()
-	p := &printer{client: client, topic: topic, heard: heard, refusals: refusals, left: o.count, decoder: decoder}
-	p.print = func(r *kgo.Record, decoded [2]*records.Decoded) error {
-		_, err := c.stdout.Write(formatter.AppendRecord(nil, withJSON(r, decoded)))
+	defer kafka.Close()
+	err = p.poll(ctx, kafka)
+	if isRefusedLogin(context.Cause(ctx)) {
 		return err
 	}
-	if c.output != formatTable {
-		var line bytes.Buffer
-		encoder := json.NewEncoder(&line)
-		encoder.SetEscapeHTML(false)
-		p.print = func(r *kgo.Record, decoded [2]*records.Decoded) error {
-			line.Reset()
-			if err := encoder.Encode(consumedOf(r).with(decoded[0], decoded[1])); err != nil {
-				return err
-			}
-			_, err := c.stdout.Write(text.JSON(line.Bytes()))
-			return err
-		}
-	}
-	var unknownEnd error
-	if o.untilEnd {
-		p.patience = c.patience()
-		// What is known to be committed is printed even if the command must fail for the rest.
-		if p.ends, unknownEnd = endsOf(c.context, client, t.topic, o.partition); p.ends == nil {
-			return unknownEnd
-		}
-	}
-	err = cmp.Or(p.run(polling), unknownEnd)
-	if cause := context.Cause(polling); isDenied(cause) {
-		return cause
-	}
 	if o.group != "" {
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(c.context), quietMax)
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(c.context), commitWait)
 		defer cancel()
-		if commitErr := client.CommitMarkedOffsets(ctx); err == nil && commitErr != nil {
+		if commitErr := kafka.CommitMarkedOffsets(ctx); err == nil && commitErr != nil {
 			err = fmt.Errorf("what was printed last may be read again, since the group's offsets were not committed: %w",
 				refusals.Explain(commitErr))
 		}
@@ -202,145 +262,64 @@ func (c *call) checkStart(t target, o consumeOptions, from userinput.Position) e
 		return err
 	}
 	defer kafka.Close()
-	ends, err := endsOf(c.context, kafka, t.topic, o.partition)
+	present, err := c.locate(kafka, t, o.partition, from)
 	if err != nil {
 		return err
 	}
-	end := slices.Max(append(slices.Collect(maps.Values(ends)), 0))
-	if err := userinput.CheckOffset(from.Number, end, c.started); err != nil {
+	if err := userinput.CheckOffset(from.Number, present.Furthest(), c.started); err != nil {
 		return c.unreadable("--from", o.from, err)
 	}
 	return nil
 }
 
-// endsOf are the offsets at which there is nothing to print for now, by partition. Empty partitions are
-// left out. If a leader cannot tell its end, the error may come with the ends of what is known to be committed.
-func endsOf(ctx context.Context, client *kgo.Client, topic *adminv1.Topic, only int32) (map[int32]int64, error) {
-	ends, err := records.AwaitEnds(ctx, func() (map[int32]int64, error) { return askEnds(ctx, client, topic, only) })
-	if errors.Is(err, errEndUnknown) {
-		return ends, notServed(err)
-	}
-	return ends, err
-}
+// errCounted ends a read that has printed as many records as --count says.
+var errCounted = errors.New("enough records were printed")
 
-var errEndUnknown = errors.New("is not known")
-
-// askEnds is one attempt of endsOf.
-func askEnds(ctx context.Context, client *kgo.Client, topic *adminv1.Topic, only int32) (map[int32]int64, error) {
-	admin := kadm.NewClient(client)
-	name := topic.GetKafkaName()
-	// Both calls give what they have when some partitions fail. Only those that are to be read matter.
-	starts, startsErr := admin.ListStartOffsets(ctx, name)
-	ends, endsErr := admin.ListCommittedOffsets(ctx, name)
-	if err := errors.Join(startsErr, endsErr); isDenied(err) || errors.Is(err, context.Canceled) {
-		return nil, err
-	}
-	out := map[int32]int64{}
-	known := rawkafka.KnownEnds(ctx, client, name, starts, ends)
-	var unknownTail error
-	for partition := range topic.GetPartitionCount() {
-		if only >= 0 && partition != only {
-			continue
-		}
-		start, hasStart := starts.Lookup(name, partition)
-		end, hasEnd := ends.Lookup(name, partition)
-		if knownEnd, isKnown := known[partition]; isKnown {
-			unknownTail = cmp.Or(unknownTail, fmt.Errorf(
-				"whether partition %d has committed records from offset %d on %w: %w",
-				partition, knownEnd.LastStable, errEndUnknown, end.Err))
-			end = kadm.ListedOffset{Offset: knownEnd.LastStable}
-		}
-		if !hasStart || !hasEnd || start.Err != nil || end.Err != nil {
-			cause := cmp.Or(start.Err, end.Err, startsErr, endsErr, errors.New("no broker lists it"))
-			return nil, fmt.Errorf("the end of partition %d %w: %w", partition, errEndUnknown, cause)
-		}
-		if end.Offset > start.Offset {
-			out[partition] = end.Offset
-		}
-	}
-	return out, unknownTail
-}
-
-// printer prints records until there is a reason to stop.
+// printer decodes, prints and counts records.
 type printer struct {
-	topic    string
-	heard    *fetchAnswers
-	refusals *records.Refusals
-	patience time.Duration // how long a leader may be silent while an end is awaited
-	client   *kgo.Client
-	decoder  *recordDecoder
-	print    func(*kgo.Record, [2]*records.Decoded) error
-	left     int             // records still to print; 0: no bound
-	ends     map[int32]int64 // partitions that are not read to their end; nil: go on for ever
+	decoder *recordDecoder
+	print   func(*kgo.Record, [2]*records.Decoded) error
+	left    int // records still to print; 0: no bound
 }
 
-func (p *printer) run(ctx context.Context) error {
-	for p.ends == nil || len(p.ends) > 0 {
-		fetches, err := p.poll(ctx)
-		if ctx.Err() != nil {
-			return nil // an interrupt is how this command is ended
-		}
-		if err != nil {
-			return err
-		}
-		for _, r := range fetches.Records() {
-			if end, ok := p.ends[r.Partition]; ok && r.Offset+1 >= end {
-				delete(p.ends, r.Partition)
-			}
-			if r.Attrs.IsControl() {
-				continue
-			}
-			decoded, err := p.decoder.decode(ctx, r)
-			if err != nil && ctx.Err() != nil {
-				return nil
-			} else if err != nil {
-				return err
-			}
-			if err := p.print(r, decoded); err != nil {
-				return fmt.Errorf("write the result: %w", err)
-			}
-			p.client.MarkCommitRecords(r)
-			if p.left--; p.left == 0 {
-				return nil
-			}
-		}
+// take prints a record. After the last one that is wanted, it returns errCounted.
+func (p *printer) take(ctx context.Context, r *kgo.Record) error {
+	decoded, err := p.decoder.decode(ctx, r)
+	if err != nil {
+		return cmp.Or(ctx.Err(), err)
+	}
+	if err := p.print(r, decoded); err != nil {
+		return fmt.Errorf("write the result: %w", err)
+	}
+	if p.left--; p.left == 0 {
+		return errCounted
 	}
 	return nil
 }
 
-// poll waits for records. When an end is awaited and none come, a partition is at its end only if its leader still
-// answers: silence says nothing about what is left.
-func (p *printer) poll(ctx context.Context) (kgo.Fetches, error) {
-	if p.ends == nil {
-		fetches := p.client.PollFetches(ctx)
-		return fetches, fetches.Err()
+// poll prints what a consumer gets. An interrupt is how that is ended, and no failure unless --count asks for more.
+func (p *printer) poll(ctx context.Context, kafka *kgo.Client) error {
+	for ctx.Err() == nil {
+		fetches := kafka.PollFetches(ctx)
+		err := fetches.Err()
+		for got := fetches.RecordIter(); err == nil && !got.Done(); {
+			if r := got.Next(); !r.Attrs.IsControl() {
+				if err = p.take(ctx, r); err == nil || errors.Is(err, errCounted) {
+					kafka.MarkCommitRecords(r)
+				}
+			}
+		}
+		if errors.Is(err, errCounted) {
+			return nil
+		}
+		if err != nil && !errors.Is(err, ctx.Err()) {
+			return err
+		}
 	}
-	for waited := time.Duration(0); len(p.ends) > 0; waited += quietMax {
-		if waited >= p.patience {
-			first := slices.Min(slices.Collect(maps.Keys(p.ends)))
-			err := fmt.Errorf("partition %d was not read to its end: its leader does not answer, or refuses", first)
-			return nil, notServed(p.refusals.Explain(err))
-		}
-		began := time.Now()
-		p.heard.take()
-		bounded, cancel := context.WithTimeout(ctx, quietMax)
-		fetches := p.client.PollFetches(bounded)
-		cancel()
-		if !errors.Is(fetches.Err0(), context.DeadlineExceeded) {
-			return fetches, fetches.Err()
-		}
-		answers := p.heard.take()
-		// An answer with an error says nothing about what is left. After one, the client leaves that partition out of
-		// its fetches until it has new metadata, which can take as long as a whole round here.
-		if p.refusals.CameSince(began.Add(-quietMax)) {
-			continue
-		}
-		maps.DeleteFunc(p.ends, func(partition int32, _ int64) bool {
-			leader, _, err := p.client.PartitionLeader(p.topic, partition)
-			return err == nil && answers[leader] > 1 // The first answer may be to a fetch without this partition.
-		})
+	if p.left > 0 {
+		return fmt.Errorf("%d more records were to be printed: %w", p.left, ctx.Err())
 	}
-	return nil, nil
+	return nil
 }
 
 // onRefusedLogin is called when a broker refuses the client's login, as it does once a token has expired. The client
@@ -349,33 +328,14 @@ type onRefusedLogin func(error)
 
 // OnBrokerConnect implements kgo.HookBrokerConnect.
 func (f onRefusedLogin) OnBrokerConnect(_ kgo.BrokerMetadata, _ time.Duration, _ net.Conn, err error) {
-	if isDenied(err) {
+	if isRefusedLogin(err) {
 		f(err)
 	}
 }
 
-// fetchAnswers counts the fetches that each broker has answered.
-type fetchAnswers struct {
-	mu       sync.Mutex // guards byBroker
-	byBroker map[int32]int
-}
-
-// OnBrokerE2E implements kgo.HookBrokerE2E.
-func (f *fetchAnswers) OnBrokerE2E(broker kgo.BrokerMetadata, key int16, exchange kgo.BrokerE2E) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if f.byBroker != nil && key == kmsg.Fetch.Int16() && exchange.Err() == nil {
-		f.byBroker[broker.NodeID]++
-	}
-}
-
-// take returns the counts since it was last called.
-func (f *fetchAnswers) take() map[int32]int {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	taken := f.byBroker
-	f.byBroker = map[int32]int{}
-	return taken
+// isRefusedLogin is also true where a broker takes no login of that kind, or none at all.
+func isRefusedLogin(err error) bool {
+	return isDenied(err) || errors.Is(err, kerr.UnsupportedSaslMechanism) || errors.Is(err, kerr.IllegalSaslState)
 }
 
 // consumed is a record as JSON.

@@ -7,6 +7,7 @@ import (
 	"io"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/spf13/pflag"
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -144,10 +145,13 @@ func (t target) describeByKafka(ctx context.Context, name string) (*adminv1.Topi
 	return topic, nil
 }
 
+// producerIDWait is how long the brokers get to give a producer its id.
+const producerIDWait = 5 * time.Second
+
 // hasProducerID reports whether the brokers give an idempotent producer its id. They get ids from the controller in
 // blocks, so without one they can run out.
 func hasProducerID(ctx context.Context, kafka *kgo.Client) bool {
-	ctx, cancel := context.WithTimeout(ctx, quietMax)
+	ctx, cancel := context.WithTimeout(ctx, producerIDWait)
 	defer cancel()
 	_, _, err := kafka.ProducerID(ctx)
 	return err == nil || isDenied(err) // A denial is reported with the first record.

@@ -133,7 +133,7 @@ func TestASilentBrokerIsNotTheEndOfATopic(t *testing.T) {
 	if status := cli.Execute(t.Context(), root, []string{"produce", "orders"}, io.Discard, t.Output()); status != 0 {
 		t.Fatalf("the status is %d", status)
 	}
-	c.do("ister consume orders -e --from latest") // A broker that answers without records is at the end.
+	c.do("ister consume orders -e --from latest")
 	out := &onWord{word: "0;", do: c.brokers[0].stop}
 	status := cli.Execute(t.Context(), newCommand(), strings.Fields("consume orders -e -f %o; --timeout 5s"), out, out)
 	if status != cli.ExitUnavailable || !strings.Contains(out.text.String(), "not read to its end") {

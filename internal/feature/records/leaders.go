@@ -17,10 +17,10 @@ const (
 	pageEndWait = time.Second
 )
 
-// AwaitEnds retries a request for the end offsets of partitions while a leader is too new to know its end, for at most
+// awaitEnds retries a request for the end offsets of partitions while a leader is too new to know its end, for at most
 // newLeaderWait. A new leader knows its end once its followers have fetched. The Kafka client does not retry this error
 // by itself.
-func AwaitEnds[T any](ctx context.Context, ask func() (T, error)) (T, error) {
+func awaitEnds[T any](ctx context.Context, ask func() (T, error)) (T, error) {
 	for began := time.Now(); ; {
 		answer, err := ask()
 		isLeaderNew := errors.Is(err, kerr.OffsetNotAvailable)

@@ -1,5 +1,5 @@
-// Package records reads a bounded page of a topic's records, for tools that show them. It reads as a read_committed
-// consumer does, joins no group, and commits nothing. Its Codec decodes and encodes records by a schema registry.
+// Package records reads a topic's records for tools: a bounded page with Read, or all of them with Reader.ToEnd. It
+// joins no group, and commits nothing. Its Codec decodes and encodes records by a schema registry.
 package records
 
 import (
@@ -15,9 +15,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/ister-mq/ister/admin/client"
 	"github.com/ister-mq/ister/internal/leaf/rawkafka"
+	"github.com/ister-mq/ister/internal/leaf/sleep"
 	"github.com/ister-mq/ister/internal/leaf/userinput"
 )
 
@@ -34,13 +35,14 @@ var Fields = []string{"key", "value", "headers"}
 const AllPartitions = -1
 
 const (
-	fetchMaxBytes = 1 << 20
 	// unpackedMaxBytes bounds one batch: anybody can write one that decompresses to gigabytes.
 	unpackedMaxBytes = 16 << 20
 	// scanMaxBytes bounds what one Read fetches while it searches.
 	scanMaxBytes = 64 << 20
 	// pageMaxBytes is the size of keys, values and headers at which a page is full.
 	pageMaxBytes = 16 << 20
+	// pagePatience is how long a page waits for a leader that sends nothing.
+	pagePatience = 30 * time.Second
 )
 
 // ErrQuery is in the error of a query that cannot be answered as it is.
@@ -61,6 +63,8 @@ type Query struct {
 	Codec *Codec
 	// Until is when to stop and return what there is, with Remaining above 0. Zero is never.
 	Until time.Time
+	// AwaitsTransactions gives the transactions that are open a moment to end, so that a busy topic has none Unstable.
+	AwaitsTransactions bool
 	// Resume is the Next of the page before, for the same query.
 	Resume *Position
 }
@@ -103,20 +107,48 @@ func (p Page) Unknown() string {
 	return out
 }
 
-// span is what can be read of a partition.
+// Result says whether a page that has no Next reaches the end of the topic.
+func (p Page) Result() client.Result {
+	unfinished := client.Result{Extent: client.Unknown, Reason: "NOT_FINISHED"}
+	switch {
+	case p.Next != nil:
+		return client.Whole
+	case len(p.UnknownFrom) > 0:
+		unfinished.Message, unfinished.Advice = p.Unknown(), unknownEndAdvice
+	case p.Unstable > 0:
+		unfinished.Message = fmt.Sprintf("an open transaction hides the last %d offsets", p.Unstable)
+		unfinished.Advice = OpenTransactionAdvice
+	case p.Remaining > 0:
+		unfinished.Message = fmt.Sprintf("the time ran out before %d offsets were looked at", p.Remaining)
+		unfinished.Advice = "read one partition at a time"
+	default:
+		return client.Whole
+	}
+	return unfinished
+}
+
+// OpenTransactionAdvice is for a read that an open transaction holds back.
+const OpenTransactionAdvice = "read again when it has ended; `transactions list` shows the open ones"
+
+const unknownEndAdvice = "`cluster health` names the brokers that are down"
+
+// span is what can be read of a partition. Its End is the last stable offset.
 type span struct {
-	partition, leader int32
-	start, end        int64 // The end is the last stable offset.
+	Cursor
+	highWatermark int64
 	// since is set if the leader could not find the query's time. The span then begins at the log start, and older
 	// records are skipped.
 	since time.Time
+}
+
+func (s *span) isTooOld(record *kgo.Record) bool {
+	return !s.since.IsZero() && record.Timestamp.Before(s.since)
 }
 
 type reader struct {
 	client  *kgo.Client
 	query   Query
 	from    userinput.Position
-	topicID [16]byte
 	fetched int // bytes
 }
 
@@ -139,17 +171,20 @@ func Read(ctx context.Context, options []kgo.Opt, q Query) (Page, error) {
 	if q.In != "" && !slices.Contains(Fields, q.In) {
 		return Page{}, fmt.Errorf("%w: in: got %.40q, expected one of %v", ErrQuery, q.In, Fields)
 	}
-	client, err := kgo.NewClient(append(slices.Clip(options), kgo.MaxDecompressBatchBytes(unpackedMaxBytes))...)
+	kafka, err := kgo.NewClient(append(slices.Clip(options), kgo.MaxDecompressBatchBytes(unpackedMaxBytes))...)
 	if err != nil {
 		return Page{}, err
 	}
-	defer client.Close()
-	r, page := &reader{client: client, query: q, from: from}, Page{}
+	defer kafka.Close()
+	r, page := &reader{client: kafka, query: q, from: from}, Page{}
 	began := time.Now()
-	spans, err := AwaitEnds(ctx, func() ([]span, error) {
+	spans, err := awaitEnds(ctx, func() ([]span, error) {
 		page = Page{} // An attempt that fails has counted some partitions.
 		return r.spans(ctx, &page, time.Since(began) >= pageEndWait)
 	})
+	if err == nil {
+		err = checkOffset(from, spans)
+	}
 	switch {
 	case err != nil:
 	case q.From == Latest:
@@ -157,14 +192,45 @@ func Read(ctx context.Context, options []kgo.Opt, q Query) (Page, error) {
 	default:
 		err = r.forward(ctx, spans, &page)
 		for _, s := range spans {
-			if at := page.Next; at != nil && s.partition == at.Partition {
-				page.Remaining += s.end - at.Offset
-			} else if at != nil && s.partition > at.Partition {
-				page.Remaining += max(0, s.end-s.start)
+			if at := page.Next; at != nil && s.Partition == at.Partition {
+				page.Remaining += s.End - at.Offset
+			} else if at != nil && s.Partition > at.Partition {
+				page.Remaining += max(0, s.End-s.Position)
 			}
 		}
 	}
 	return page, err
+}
+
+// checkOffset refuses a time that was given as a number.
+func checkOffset(from userinput.Position, spans []span) error {
+	if err := userinput.CheckOffset(from.Number, furthest(spans), time.Now()); err != nil {
+		return fmt.Errorf("%w: from: %w", ErrQuery, err)
+	}
+	return nil
+}
+
+func furthest(spans []span) (end int64) {
+	for _, s := range spans {
+		end = max(end, s.highWatermark)
+	}
+	return end
+}
+
+// stableOffsets lists the last stable offsets. If the query says so, it waits a moment for them to reach the ends.
+func (r *reader) stableOffsets(ctx context.Context, ends kadm.ListedOffsets) (kadm.ListedOffsets, error) {
+	for began := time.Now(); ; {
+		stable, err := kadm.NewClient(r.client).ListCommittedOffsets(ctx, r.query.Topic)
+		isOpen := false
+		stable.Each(func(o kadm.ListedOffset) {
+			isAsked := r.query.Partition == AllPartitions || r.query.Partition == o.Partition
+			isOpen = isOpen || isAsked && o.Err == nil && o.Offset < ends[o.Topic][o.Partition].Offset
+		})
+		mayWait := r.query.AwaitsTransactions && time.Since(began) < pageEndWait
+		if !isOpen || !mayWait || sleep.For(ctx, retryPause) != nil {
+			return stable, err
+		}
+	}
 }
 
 // spans lists the partitions that are asked for, each from where the query begins.
@@ -178,12 +244,11 @@ func (r *reader) spans(ctx context.Context, page *Page, acceptsUnknownEnds bool)
 	if _, ok := topic.Partitions[q.Partition]; !ok && q.Partition != AllPartitions {
 		return nil, fmt.Errorf("%w: partition: got %d, expected 0 to %d", ErrQuery, q.Partition, len(topic.Partitions)-1)
 	}
-	r.topicID = topic.ID
 	// Each call returns partial results when some partitions fail, and only the partitions that will be read matter.
 	// The ends are listed before the stable offsets, so that a record written in between does not count as unstable.
 	starts, startsErr := admin.ListStartOffsets(ctx, q.Topic)
 	ends, endsErr := admin.ListEndOffsets(ctx, q.Topic)
-	stable, stableErr := admin.ListCommittedOffsets(ctx, q.Topic)
+	stable, stableErr := r.stableOffsets(ctx, ends)
 	begins, beginsErr := starts, error(nil)
 	if r.from.Kind == userinput.AtTime {
 		begins, beginsErr = admin.ListOffsetsAfterMilli(ctx, r.from.Time.UnixMilli(), q.Topic)
@@ -192,7 +257,6 @@ func (r *reader) spans(ctx context.Context, page *Page, acceptsUnknownEnds bool)
 	if acceptsUnknownEnds {
 		known = rawkafka.KnownEnds(ctx, r.client, q.Topic, starts, ends)
 	}
-	furthest := int64(0)
 	var spans []span
 	for _, p := range topic.Partitions.Sorted() {
 		if q.Partition != AllPartitions && p.Partition != q.Partition {
@@ -206,32 +270,30 @@ func (r *reader) spans(ctx context.Context, page *Page, acceptsUnknownEnds bool)
 			}
 			return o.Offset
 		}
-		s := span{partition: p.Partition, leader: p.Leader}
-		var highWatermark int64
+		s := span{Cursor: Cursor{Topic: q.Topic, Partition: p.Partition, topicID: topic.ID, leader: p.Leader}}
 		if end, isLowerBound := known[p.Partition]; isLowerBound {
-			s.start, s.end, highWatermark = of(starts, startsErr), end.LastStable, end.HighWatermark
+			s.Position, s.End, s.highWatermark = of(starts, startsErr), end.LastStable, end.HighWatermark
 			s.since = r.from.Time.Truncate(time.Millisecond)
-			page.UnknownFrom = append(page.UnknownFrom, Position{p.Partition, s.end})
+			page.UnknownFrom = append(page.UnknownFrom, Position{p.Partition, s.End})
 		} else {
-			s.start, s.end, highWatermark = of(begins, beginsErr), of(stable, stableErr), of(ends, endsErr)
+			s.Position, s.End, s.highWatermark = of(begins, beginsErr), of(stable, stableErr), of(ends, endsErr)
 		}
-		s.start = max(s.start, r.from.Number)
+		s.Position = max(s.Position, r.from.Number)
+		if r.from.Kind == userinput.AtLatest && q.From != Latest { // A page of the newest records looks back instead.
+			s.Position = s.highWatermark
+		}
 		if r.from.Number < 0 {
-			s.start = max(s.start, s.end+r.from.Number)
+			s.Position = max(s.Position, s.End+r.from.Number)
 		}
-		furthest = max(furthest, highWatermark)
-		page.Offsets += highWatermark - of(starts, startsErr)
-		page.Unstable += max(0, highWatermark-s.end)
+		page.Offsets += s.highWatermark - of(starts, startsErr)
+		page.Unstable += max(0, s.highWatermark-s.End)
 		if q.Partition != AllPartitions {
-			page.Start, page.End = of(starts, startsErr), highWatermark
+			page.Start, page.End = of(starts, startsErr), s.highWatermark
 		}
 		if failed != nil {
 			return nil, fmt.Errorf("list the offsets of partition %d: %w", p.Partition, failed)
 		}
 		spans = append(spans, s)
-	}
-	if err := userinput.CheckOffset(r.from.Number, furthest, time.Now()); err != nil {
-		return nil, fmt.Errorf("%w: from: %w", ErrQuery, err)
 	}
 	return spans, nil
 }
@@ -239,14 +301,14 @@ func (r *reader) spans(ctx context.Context, page *Page, acceptsUnknownEnds bool)
 // forward reads partition after partition until the page is full or enough was searched.
 func (r *reader) forward(ctx context.Context, spans []span, page *Page) error {
 	for _, s := range spans {
-		if at := r.query.Resume; at != nil && s.partition < at.Partition {
+		if at := r.query.Resume; at != nil && s.Partition < at.Partition {
 			continue
-		} else if at != nil && s.partition == at.Partition {
-			s.start = max(s.start, at.Offset)
+		} else if at != nil && s.Partition == at.Partition {
+			s.Position = max(s.Position, at.Offset)
 		}
-		for s.start < s.end {
+		for !s.IsAtEnd() {
 			if r.isFull(page.Records) || r.fetched > scanMaxBytes || r.isLate() {
-				page.Next = &Position{s.partition, s.start}
+				page.Next = &Position{s.Partition, s.Position}
 				return nil
 			}
 			fetched, err := r.fetch(ctx, &s)
@@ -254,10 +316,9 @@ func (r *reader) forward(ctx context.Context, spans []span, page *Page) error {
 				return err
 			}
 			for _, record := range fetched {
-				isTooOld := !s.since.IsZero() && record.Timestamp.Before(s.since)
-				isWanted := !isTooOld && r.isWanted(ctx, record)
+				isWanted := !s.isTooOld(record) && r.isWanted(ctx, record)
 				if isWanted && r.isFull(page.Records) {
-					page.Next = &Position{s.partition, record.Offset}
+					page.Next = &Position{s.Partition, record.Offset}
 					return nil
 				}
 				page.Scanned++
@@ -320,16 +381,17 @@ func (r *reader) newest(ctx context.Context, spans []span, page *Page) error {
 	limit := r.query.Limit
 	for _, s := range spans {
 		if r.isLate() {
-			page.Remaining += max(0, s.end-s.start)
+			page.Remaining += max(0, s.End-s.Position)
 			continue
 		}
 		var tail []*kgo.Record
 		// Markers, aborted transactions and compaction leave offsets without a record, so the window may have to grow.
-		for width := int64(limit); !r.isFull(tail) && s.end > s.start; width *= 2 {
-			window := span{partition: s.partition, leader: s.leader, start: max(s.start, s.end-width), end: s.end}
-			s.end = window.start
+		for width := int64(limit); !r.isFull(tail) && !s.IsAtEnd(); width *= 2 {
+			window := s
+			window.Position = max(s.Position, s.End-width)
+			s.End = window.Position
 			var older []*kgo.Record
-			for window.start < window.end {
+			for !window.IsAtEnd() {
 				fetched, err := r.fetch(ctx, &window)
 				if err != nil {
 					return err
@@ -358,40 +420,27 @@ func last(records []*kgo.Record, n int) []*kgo.Record {
 	return slices.Delete(records, 0, from)
 }
 
-// fetch returns the next records of a span, and moves its start past them. A consumer cannot be used here: it does
-// not tell an empty response from a late one.
+// fetch returns the next records of a span, and moves its position past them.
 func (r *reader) fetch(ctx context.Context, s *span) ([]*kgo.Record, error) {
-	p := kmsg.NewFetchRequestTopicPartition()
-	p.Partition, p.FetchOffset, p.PartitionMaxBytes = s.partition, s.start, fetchMaxBytes
-	request := kmsg.NewPtrFetchRequest()
-	request.MaxBytes, request.IsolationLevel = fetchMaxBytes, 1 // read_committed
-	request.Topics = []kmsg.FetchRequestTopic{
-		{Topic: r.query.Topic, TopicID: r.topicID, Partitions: []kmsg.FetchRequestTopicPartition{p}},
+	from, source := s.Position, Reader{Client: r.client}
+	for began := time.Now(); ; {
+		var got []*kgo.Record
+		responses, err := source.fetch(ctx, []Cursor{s.Cursor})
+		if err == nil {
+			got, err = source.advance(&s.Cursor, responses[0])
+		}
+		switch {
+		case err != nil:
+		case s.Position > from:
+			r.fetched += len(responses[0].RecordBatches)
+			return got, nil
+		case time.Since(began) >= pagePatience:
+			err = fmt.Errorf("%w: %w", errNothingSent, context.DeadlineExceeded)
+		default:
+			err = sleep.For(ctx, retryPause)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("read partition %d at offset %d: %w", s.Partition, from, err)
+		}
 	}
-	failed := func(err error) error {
-		return fmt.Errorf("read partition %d at offset %d: %w", s.partition, s.start, err)
-	}
-	response, err := request.RequestWith(ctx, r.client.Broker(int(s.leader)))
-	switch {
-	case err != nil:
-		return nil, failed(err)
-	case response.ErrorCode != 0:
-		return nil, failed(kerr.ErrorForCode(response.ErrorCode))
-	case len(response.Topics) != 1 || len(response.Topics[0].Partitions) != 1:
-		return nil, failed(kerr.ThrottlingQuotaExceeded) // A throttled fetch gets a response without partitions.
-	}
-	raw := &response.Topics[0].Partitions[0]
-	r.fetched += len(raw.RecordBatches)
-	decompressor, _ := r.client.OptValue(kgo.WithDecompressor).(kgo.Decompressor)
-	got, next := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{
-		Offset: s.start, IsolationLevel: kgo.ReadCommitted(), Topic: r.query.Topic, Partition: s.partition,
-	}, raw, decompressor, nil)
-	if got.Err != nil {
-		return nil, failed(got.Err)
-	}
-	if next <= s.start { // Compaction has left nothing up to the end.
-		next = s.end
-	}
-	s.start = next
-	return slices.DeleteFunc(got.Records, func(record *kgo.Record) bool { return record.Offset >= s.end }), nil
 }

@@ -76,13 +76,6 @@ func (r *Refusals) note(refusal *kerr.Error) {
 	r.at = time.Now()
 }
 
-// CameSince reports whether a broker has refused something since a time.
-func (r *Refusals) CameSince(since time.Time) bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.last != nil && !r.at.Before(since)
-}
-
 // Explain adds the last refusal, if there was one, to the message of a timeout error.
 func (r *Refusals) Explain(err error) error {
 	r.mu.Lock()

@@ -37,7 +37,8 @@ aspects:
       - {id: one, title: Upgrade the first broker, broker.upgrade: "${order.names[0]}", otherwise: "its log says why; start it with the old binary again"}
       - {id: versions_mixed, title: Ask every broker for its version, brokers.versions: {}}
       - {id: change, title: Change the metadata, topic.create: {name: /default/mixed, partitions: 3}}
-      - {id: writing, title: Write to the new topic, load.start: {id: mixed, topics: "${change.kafka_names}", rate: 100, messages: "${params.messages}"}}
+      - {id: writing, title: Write to the new topic, load.start: {id: mixed, topics: "${change.kafka_names}", rate: 100, messages: "${params.messages}", hold_at: [5]}}
+      - {id: go_on, title: "Let the producer send on, into the hand-over", load.release: {load: "${writing.id}", with_disturbance: true}}
       - {id: moved, title: Hand the new topic to another broker, topic.move: "${change.name}"}
       - {id: written, title: Wait for all acknowledgements, load.wait: {load: "${writing.id}"}}
       - {id: written_stop, title: Stop the producer, load.stop: {load: "${writing.id}"}}

@@ -144,3 +144,17 @@ aspects: [{id: main, criteria: [cluster_start.count == 3], steps: [%s]}]`
 		})
 	}
 }
+
+func TestALoadThatStopsAtOnceStillReachesWhatAStepAimedAt(t *testing.T) {
+	t.Parallel()
+	const head = "topics: {orders: {partitions: 6}, refunds: {partitions: 1}}\nload: {rate: 1}\n"
+	steps := []string{"topic.move: refunds", "broker.pause: 'leader:refunds/0', for: 20ms"}
+	for partition := range 6 {
+		steps = append(steps, fmt.Sprintf("broker.pause: 'leader:orders/%d', for: 20ms", partition))
+	}
+	var cases []verdictCase
+	for _, step := range steps {
+		cases = append(cases, verdictCase{&hindered{}, head + "steps: [{" + step + "}, load.stop]", runfile.Pass, ""})
+	}
+	expectVerdicts(t, cases...)
+}

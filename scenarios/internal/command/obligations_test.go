@@ -49,6 +49,13 @@ func TestWhatWasNotTestedDoesNotPass(t *testing.T) {
 		"{network.cut_off: b2}, {run.wait: 100ms}":         {runfile.Pass, ""},
 		"{broker.kill: b2}":                                {runfile.Pass, ""},
 
+		"{network.cut_off: b2}, {run.wait: 1ms}":                     {runfile.Pass, ""},
+		"{network.cut_off: b2}, {run.wait: 1ms}, network.heal":       {runfile.Pass, ""},
+		"{broker.pause: b2, while: [{run.wait: 1ms}]}":               {runfile.Pass, ""},
+		"{broker.pause: b2, while: [{broker.kill: b2}]}":             {runfile.Pass, ""},
+		"{network.slow: b1, while: [{broker.kill: b2}]}":             {runfile.Pass, ""},
+		"{network.slow: b1, while: [{broker.pause: b2, for: 20ms}]}": {runfile.Pass, ""},
+
 		"{load.rate: 500}, {load.wait: 5}, {load.rate: 20}": {runfile.Pass, ""},
 		"{load.rate: 50}, {load.wait: 5}, {load.rate: 500}": {open, "no step ran while it lasted"},
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -18,6 +19,21 @@ type slowDisks struct {
 	fakecluster.Setup
 	delays []time.Duration // of b1
 }
+
+// lateSyncs is a setup whose brokers make their first sync only after several looks for one.
+type lateSyncs struct{ fakecluster.Setup }
+
+type lateSyncsCluster struct {
+	slowDisksCluster
+	looks *atomic.Int64
+}
+
+func (s lateSyncs) New(ctx context.Context, o setups.Options) (setups.Cluster, error) {
+	inner, err := s.Setup.New(ctx, o)
+	return lateSyncsCluster{slowDisksCluster{inner, &slowDisks{}}, &atomic.Int64{}}, err
+}
+
+func (c lateSyncsCluster) DelayedSyncs(string) int64 { return c.looks.Add(1) / 8 }
 
 type slowDisksCluster struct {
 	setups.Cluster
@@ -55,6 +71,7 @@ func TestASlowDiskHasToDelayASync(t *testing.T) {
 		verdictCase{&slowDisks{}, file("{disk.slow: b2, for: 20ms}"), runfile.Inconclusive, "delayed no sync"},
 		verdictCase{&slowDisks{}, file("{disk.slow: b2}, {load.wait: 1}"), runfile.Inconclusive, "delayed no sync"},
 		verdictCase{&slowDisks{}, file("{disk.slow: {broker: b1, delay: 1us}}"), runfile.StepError, "at least 1ms"},
+		verdictCase{lateSyncs{}, file("{disk.slow: b1, for: 20ms}"), runfile.Pass, ""},
 		verdictCase{nested, file("{disk.slow: {broker: b1, delay: 1s}, " +
 			"while: [{disk.slow: {broker: b1, delay: 2s}, while: [{load.wait: 1}]}]}"), runfile.Pass, ""})
 	if want := []time.Duration{time.Second, 2 * time.Second, time.Second, 0}; !slices.Equal(nested.delays, want) {

@@ -9,6 +9,7 @@
 //	doc.go          this page
 //	load.go         Config, Load, sending
 //	rate.go         when records are due, and changing the rate
+//	owed.go         partitions that get another record before the load stops
 //	partitions.go   what each partition has acknowledged, and partitions that are added
 //	errors.go       the errors that the producer has met
 //	fill.go         large records, as fast as they are acknowledged

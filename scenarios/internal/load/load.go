@@ -95,10 +95,16 @@ func (t *turns) next() (topic int, seq int64, size int) {
 		}
 	}
 	t.credit[topic] -= t.rate
+	seq, size = t.take(topic)
+	return topic, seq, size
+}
+
+// take gives the number and the size of a topic's next record.
+func (t *turns) take(topic int) (seq int64, size int) {
 	seq = t.seq[topic]
 	t.seq[topic]++
 	sizes := t.shapes[topic].Sizes
-	return topic, seq, sizes[seq%int64(len(sizes))]
+	return seq, sizes[seq%int64(len(sizes))]
 }
 
 // Load is a running load.
@@ -114,6 +120,7 @@ type Load struct {
 	acks     acknowledgements
 	topics   topicStates
 	groups   groupList
+	owed     owedSlots
 
 	layout          atomic.Pointer[layout]
 	firstPartitions map[string]int // by topic, when the load began
@@ -369,8 +376,14 @@ func (l *Load) sendRecord(f filler) {
 		l.turns.reshape(l.shapes())
 		at, seq, size = l.turns.next()
 	}
-	topic := l.config.Topics[at]
-	p := newPayload(l.config, topic, l.layout.Load().keys[topic], seq, cmp.Or(f.size, size))
+	l.produce(l.config.Topics[at], seq, size, f)
+}
+
+// produce gives the client a record for which the caller has called topics.begin.
+func (l *Load) produce(topic string, seq int64, size int, f filler) {
+	layout := l.layout.Load()
+	p := newPayload(l.config, topic, layout.keys[topic], seq, cmp.Or(f.size, size))
+	l.owed.noteSent(topic, p.key, layout.partitions[topic])
 	l.largest.Store(max(l.largest.Load(), int64(len(p.key)+len(p.value))))
 	sentAt := l.recorder.Now()
 	handle := l.recorder.BeginSend(history.Send{
@@ -491,6 +504,7 @@ func (l *Load) Stop(ctx context.Context) error {
 	l.stop()
 	<-l.sending
 	l.WriteToDeleted(false)
+	l.sendOwed()
 	err := l.producer.Flush(ctx)
 	l.producer.Close() // ends what is left as unknown
 	l.stopped = true

@@ -32,14 +32,15 @@ type trial struct {
 	met  verdict.Contact
 }
 
-// beginTrial takes the inputs of a step before its roles are resolved, since a role says what the file aims at.
-func (e *engine) beginTrial(s *spec.Step, v *verb.Verb, with map[string]any) {
-	aim := v.AimOf(e.env, with)
+func (e *engine) beginTrial(s *spec.Step, aim verb.Aim) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	isRunning := func(w *workload) bool { return w.family == loads && !w.isOver }
-	isAtRest := !slices.ContainsFunc(e.workloads.all, isRunning)
-	e.trials[e.recordID(s.ID)] = &trial{step: s, aim: aim, isAtRest: isAtRest}
+	e.trials[e.recordID(s.ID)] = &trial{step: s, aim: aim, isAtRest: !e.hasRunningLoad()}
+}
+
+// hasRunningLoad reports a load that the file has started and not stopped. The caller holds mu.
+func (e *engine) hasRunningLoad() bool {
+	return slices.ContainsFunc(e.workloads.all, func(w *workload) bool { return w.family == loads && !w.isOver })
 }
 
 // needsTraffic is false for what a file does on purpose while it runs no load: it prepares the cluster, or takes all of

@@ -22,6 +22,7 @@
 //	workload.go   what was written in a run, and what has been read back
 //	wipe.go       the last read before every broker is wiped
 //	deletion.go   steps that delete topics under a workload
+//	prolong.go    keeping a fault until it has tested something
 //	effect.go     whether a fault has hit anything
 //	outputs.go    topics that transactions write to, which loads leave alone
 //	findings.go   the one list that decides the verdict, and the inquiries that add to it

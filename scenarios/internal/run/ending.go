@@ -38,7 +38,7 @@ func (e *engine) end(ctx context.Context, isComplete bool) {
 	}
 	failures := len(e.record.Failures)
 	if isComplete {
-		e.settleLasting()
+		e.settleLasting(ctx)
 		e.failUnread(ctx)
 	} else {
 		e.onFailure(ctx) // while the faults last

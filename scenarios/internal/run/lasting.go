@@ -47,6 +47,9 @@ func (l *lasting) undoInputs(undo spec.Signature) map[string]any {
 // endsProcesses reports a fault that is undone by starting brokers.
 func (l *lasting) endsProcesses() bool { return isRestart(l.step.Verb.Undo) }
 
+// isUnsettled reports a fault that has begun in full, and of which settleFault has not taken account.
+func (l *lasting) isUnsettled() bool { return l.with != nil && !l.isPartial && !l.isSettled }
+
 // endsSpike reports a load.rate that lowers the rate of an earlier one. It is an undo, and has nothing to test.
 func (l *lasting) endsSpike() bool {
 	rate, _ := l.with["rate"].(int64)

@@ -23,10 +23,13 @@ func (e *engine) step(ctx context.Context, stage string, s *spec.Step) error {
 	if s.Undoes != nil {
 		with, err = e.undoInputs(ctx, s)
 	}
+	var aim verb.Aim
 	if err == nil {
+		e.prolongBefore(ctx, s)
 		e.readBeforeWipe(ctx, stage, s)
 		e.spareOutputs(s, with)
-		e.beginTrial(s, v, with)
+		aim = v.AimOf(e.env, with) // before the roles are resolved, since a role says what the file aims at
+		e.beginTrial(s, aim)
 		with, err = e.resolve(ctx, s, v, with)
 	}
 	endDeletion := func(bool) {}
@@ -34,6 +37,7 @@ func (e *engine) step(ctx context.Context, stage string, s *spec.Step) error {
 		endDeletion = e.beginDeletion(ctx, stage, s, with)
 	}
 	out, err := e.do(ctx, stage, s, with, err)
+	e.env.OweSends(aim)
 	wasRefused := len(s.Refused) > 0 && out[spec.RefusalCode] != "none"
 	endDeletion(err == nil && !wasRefused)
 	return err
@@ -111,7 +115,7 @@ func (e *engine) do(
 	} else if wasDone {
 		e.noteShortfalls(stage, s, &record, out)
 	}
-	e.noteStepUnderFaults(s)
+	e.noteStepUnderFaults(s, out)
 	if wasDone {
 		e.noteWorkloads(s, with, out)
 		e.noteFault(s, with, out)

@@ -146,19 +146,24 @@ func (e *engine) settleWhen(s *spec.Step, values spec.Values, err error) {
 var waitForRecords = []string{"load.wait", "app.wait", "transactions.wait", "message.consume", "store.read"}
 
 // noteStepUnderFaults tells the faults that last of a step of the file that has ended. The caller holds mu.
-func (e *engine) noteStepUnderFaults(s *spec.Step) {
+func (e *engine) noteStepUnderFaults(s *spec.Step, outputs map[string]any) {
 	if s.Implicit {
 		return
 	}
 	isUndoneByIt := func(l *lasting) bool { return l.step.Verb.Undo == s.Use }
 	isUndo := s.Undoes != nil || slices.ContainsFunc(e.lasting, isUndoneByIt)
 	changes := s.Verb.Risk != spec.ReadOnly && s.Verb.Undo == "" && s.Use != "load.stop"
+	isEnded := func(broker string) bool {
+		return isRestart(s.Verb.Undo) && slices.Contains(verb.BrokersIn(outputs["broker"]), broker)
+	}
 	for _, l := range e.lasting {
 		if l.with == nil || s.Undoes == l.step {
 			continue
 		}
 		l.hasSeenStep = l.hasSeenStep || s.Use != l.step.Verb.Undo
 		l.hasMetRequest = l.hasMetRequest || !isUndo && (changes || slices.Contains(waitForRecords, s.Use))
+		// To end a broker under its fault is a change, and no wait would let the fault do more to it.
+		l.hasMetRequest = l.hasMetRequest || slices.ContainsFunc(verb.BrokersIn(l.outputs["broker"]), isEnded)
 		e.noteTargets(l)
 	}
 }
@@ -166,7 +171,7 @@ func (e *engine) noteStepUnderFaults(s *spec.Step) {
 // settleFault notes whether a fault has tested anything, when it ends or the steps do. One that ends a process has,
 // however soon it is undone. The caller holds mu.
 func (e *engine) settleFault(l *lasting) {
-	if l.with == nil || l.isPartial || l.isSettled {
+	if !l.isUnsettled() {
 		return
 	}
 	l.isSettled = true
@@ -176,8 +181,7 @@ func (e *engine) settleFault(l *lasting) {
 	case l.endsProcesses():
 	case missed != "":
 		why = missed
-	case l.endsSpike(), e.isMeasured(l.step):
-	case l.hasMetRequest, l.least >= faultForMin, l.hasSeenStep && lasted >= faultMin:
+	case e.hasLasted(l):
 	case l.step.For != nil && !l.isEndedEarly:
 		why = fmt.Sprintf("it lasted only %s; give for at least %s", l.least, faultForMin)
 	case !l.hasSeenStep:
@@ -188,6 +192,12 @@ func (e *engine) settleFault(l *lasting) {
 	}
 	e.hasDisturbed = e.hasDisturbed || why == "" && !l.endsSpike()
 	e.settle(effort{about: aboutFault(l.step), why: why, expected: "a fault that takes effect and lasts, or a when on it"})
+}
+
+// hasLasted reports that a fault has had the time that it needs. The caller holds mu.
+func (e *engine) hasLasted(l *lasting) bool {
+	isLongEnough := l.least >= faultForMin || l.hasSeenStep && time.Since(l.since) >= faultMin
+	return isLongEnough || l.hasMetRequest || l.endsSpike() || e.isMeasured(l.step)
 }
 
 func aboutFault(s *spec.Step) runfile.About {
@@ -204,7 +214,8 @@ func (e *engine) isMeasured(fault *spec.Step) bool {
 }
 
 // settleLasting settles the faults that no step has undone.
-func (e *engine) settleLasting() {
+func (e *engine) settleLasting(ctx context.Context) {
+	e.prolong(ctx, func(*lasting) bool { return true })
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	for _, l := range e.lasting {

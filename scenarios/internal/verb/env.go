@@ -125,6 +125,15 @@ func (e *Env) BeginDisturbance(ctx context.Context, use, detail string) (handle 
 	return handle, err
 }
 
+// OweSends has the loads send another record to each partition that a step was aimed at, even if they stop at once.
+func (e *Env) OweSends(aim Aim) {
+	for _, l := range e.allLoads() {
+		for _, slot := range aim.Partitions {
+			l.Owe(slot)
+		}
+	}
+}
+
 // EnvironmentError is a failure of the machine or the start of the cluster, not
 // of what the scenario tests.
 type EnvironmentError struct{ Err error }

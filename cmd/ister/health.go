@@ -11,6 +11,7 @@ import (
 	"net"
 	"net/http"
 	"os"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -123,16 +124,6 @@ func (p *probe) check() ([]string, error) {
 	case p.timeout <= 0:
 		return nil, fmt.Errorf("--timeout: got %s, expected a duration above 0, such as 2s", p.timeout)
 	}
-	source := "--ca-file"
-	if p.caFile == "" {
-		source = client.CAVariable
-	}
-	if file := cmp.Or(p.caFile, os.Getenv(client.CAVariable)); file != "" {
-		var err error
-		if p.tls, err = certs.ClientConfig(file, ""); err != nil {
-			return nil, fmt.Errorf("%s: %w", source, err)
-		}
-	}
 	var addresses []string
 	p.schemes = map[string]string{}
 	for _, text := range strings.Split(cmp.Or(p.addresses, os.Getenv(client.EndpointVariable), os.Getenv(adminAddrVariable), defaultAdminAddr), ",") {
@@ -144,6 +135,9 @@ func (p *probe) check() ([]string, error) {
 		if strings.Contains(text, "://") {
 			p.schemes[address.Host] = address.Scheme + "://"
 		}
+	}
+	if err := p.readCA(addresses); err != nil {
+		return nil, err
 	}
 	if len(addresses) > nodesMax {
 		return nil, fmt.Errorf("--admin-addr: got %d addresses, expected at most %d", len(addresses), nodesMax)
@@ -245,6 +239,23 @@ func call(ctx context.Context, address string, config *tls.Config) (*client.Clie
 		c.Close()
 	}
 	return c, info, err
+}
+
+// readCA reads the file of the flag, or else that of the variable if a broker is on another machine. The variable may
+// name a file that a broker on this machine has yet to write.
+func (p *probe) readCA(addresses []string) (err error) {
+	source, file := "--ca-file", p.caFile
+	isRemote := func(address string) bool { return !cleartext.IsLocal(address) }
+	if file == "" && slices.ContainsFunc(addresses, isRemote) {
+		source, file = client.CAVariable, os.Getenv(client.CAVariable)
+	}
+	if file == "" {
+		return nil
+	}
+	if p.tls, err = certs.ClientConfig(file, ""); err != nil {
+		return fmt.Errorf("%s: %w", source, err)
+	}
+	return nil
 }
 
 func (p *probe) print(out io.Writer, answer health) error {

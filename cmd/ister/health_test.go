@@ -136,14 +136,17 @@ func TestHealthRefusesWrongUsage(t *testing.T) {
 
 func TestHealthTakesTheCAOfTheAdminCommands(t *testing.T) {
 	t.Setenv(client.CAVariable, filepath.Join(t.TempDir(), "none.crt"))
-	if status, _, said := healthOf(); status != 2 || !strings.Contains(said, client.CAVariable) {
-		t.Errorf("a file that does not exist: got %d, %s", status, said)
+	p := probe{output: "text", timeout: time.Second, addresses: "b.invalid:50051"}
+	if _, err := p.check(); err == nil || !strings.Contains(err.Error(), client.CAVariable) {
+		t.Errorf("a file that does not exist: got %v", err)
+	}
+	if status, _, said := healthOf("--admin-addr", node(t, 0)); status != 0 {
+		t.Errorf("a broker on this machine, which may not have written the file yet: %s", said)
 	}
 	secure := httptest.NewTLSServer(http.NotFoundHandler())
 	defer secure.Close()
 	authority := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: secure.Certificate().Raw})
 	t.Setenv(client.CAVariable, saved.File(t, authority))
-	p := probe{output: "text", timeout: time.Second, addresses: "b.invalid:50051"}
 	if _, err := p.check(); err != nil || p.tls == nil {
 		t.Errorf("got %v, and no CA", err)
 	}

@@ -15,7 +15,8 @@ func TestEveryIDOfTheBackupIsFoundInItsRecords(t *testing.T) {
 		data := new(fakeLog).add(-1, 0, kmsg.Record{Key: named(binaryKey), Value: named(id)})
 		sought := map[int32]bool{id: true}
 		s := &idSurvey{saved: sought, savedNext: id + 1, named: map[int32]bool{}}
-		if s.add(data, 0, []string{"t"}); !maps.Equal(s.named, sought) {
+		s.add(data, 0, []string{"t"})
+		if !maps.Equal(s.named, sought) {
 			t.Errorf("got %v, expected id %d alone", s.named, id)
 		}
 	}

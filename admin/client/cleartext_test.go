@@ -106,7 +106,8 @@ func TestConsentToCleartextCoversOnlyWhatWasNamed(t *testing.T) {
 				one.Close()
 			}
 			mu.Lock()
-			if slices.Sort(shown); strings.Join(shown, " ") != expected {
+			slices.Sort(shown)
+			if strings.Join(shown, " ") != expected {
 				t.Errorf("%s: the login was shown to %v, expected %q", endpoints, shown, expected)
 			}
 			shown = nil

@@ -53,7 +53,8 @@ func TestADenyForASubjectKeepsItsHolderOut(t *testing.T) {
 		if !s.Authorize(User("other"), "::1", Read, payroll).Allowed {
 			t.Fatalf("%s keeps another user out", deny)
 		}
-		if s.Remove(deny); !s.Authorize(holder, "::1", Read, payroll).Allowed {
+		s.Remove(deny)
+		if !s.Authorize(holder, "::1", Read, payroll).Allowed {
 			t.Fatalf("%s counts after its removal", deny)
 		}
 		allow := Rule{subject, AnyHost, payroll, Literal, Write, Allow}

@@ -137,7 +137,8 @@ func (f *follower) followSettings(ctx context.Context, from source) {
 		if err != nil {
 			return
 		}
-		if f.keepUpWith(ctx, from, t); sleep.For(ctx, lookInterval) != nil {
+		f.keepUpWith(ctx, from, t)
+		if sleep.For(ctx, lookInterval) != nil {
 			return
 		}
 	}

@@ -28,8 +28,6 @@ const (
 	retriesMax = 150
 	// requestsAtOnce is how many small requests, such as one for each group, are under way at the same time.
 	requestsAtOnce = 8
-	// emptyMin is how many fetches in a row find nothing before the end of a log counts as empty.
-	emptyMin = 3
 )
 
 // isolation is the isolation level of a fetch.
@@ -72,8 +70,6 @@ type cluster struct {
 	// unrested is the time that the last pieces of partitions took. The next partition rests for them, so that many
 	// small partitions are no harder on the brokers than a large one, and no backup ends with a rest.
 	unrested atomic.Int64
-	// mayHideGaps reports that a broker may be of a release that never takes a reader past a gap at the end of a log.
-	mayHideGaps bool
 }
 
 // fullBytes is the size at which a chunk is full.
@@ -275,11 +271,8 @@ func (c *cluster) read(ctx context.Context, p partitionOf, from, end int64, leve
 			}
 			at, empty = next, 0
 		case time.Since(asked) >= fetchWait:
-			// Offsets without records can end a log. A broker of the release before says so only by finding nothing
-			// for the whole time that it may look, as any broker does while it has no memory for the answer.
-			if empty++; empty == emptyMin && c.mayHideGaps {
-				return expired, nil
-			} else if empty == retriesMax {
+			// An empty answer is never the end. The leader may be waiting for memory, or for the remote store.
+			if empty++; empty == retriesMax {
 				return 0, fmt.Errorf("copy %s: the leader sends no records from offset %d, expected those up to %d", p, at, end)
 			}
 		}

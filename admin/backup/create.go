@@ -20,8 +20,6 @@ import (
 const (
 	// atOnce is how many partitions are copied at the same time.
 	atOnce = 4
-	// levelShowingGaps is the first format level whose brokers all take a reader past a gap at the end of a log.
-	levelShowingGaps = 3
 )
 
 // Options of Create and Restore.
@@ -135,7 +133,7 @@ func (o Options) copyCluster(ctx context.Context, m *Manifest, topics []string,
 	if isSalvage {
 		return o.salvage(ctx, m, topics)
 	}
-	c.mayHideGaps, c.isDeleted = upgrade.GetCommonLevel() < levelShowingGaps, o.isDeleted
+	c.isDeleted = o.isDeleted
 	if len(topics) == 0 {
 		if m.Access, err = o.access(ctx, c); err != nil {
 			return Created{}, err

@@ -42,25 +42,23 @@ func TestOnlyWhatMayPassIsTriedAgain(t *testing.T) {
 func TestCopyOfALogThatYieldsNothing(t *testing.T) {
 	const end = 10
 	for name, one := range map[string]struct {
-		answer      fetched
-		err         error
-		mayHideGaps bool
-		isDeleted   bool
-		fetches     int
-		words       string // of the error; none: the copy ends well
+		answer    fetched
+		err       error
+		isDeleted bool
+		fetches   int
+		words     string // of the error; none: the copy ends well
 	}{
-		"a hidden gap":     {fetched{readable: end}, nil, true, false, emptyMin, ""},
-		"no memory":        {fetched{readable: end}, nil, false, false, retriesMax, "sends no records"},
-		"a new leader":     {fetched{readable: end - 1}, nil, true, false, 1 + retriesMax, "NOT_AVAILABLE"},
-		"a shorter log":    {fetched{}, kerr.OffsetOutOfRange, true, false, 1, "OFFSET_OUT_OF_RANGE"},
-		"a failing disk":   {fetched{logStart: 5}, kerr.KafkaStorageError, true, false, 1 + retriesMax, "health"},
-		"a deleted topic":  {fetched{}, kerr.UnknownTopicID, true, true, 1, errDeleted.Error()},
-		"an unknown topic": {fetched{}, kerr.UnknownTopicID, true, false, 1 + retriesMax, "UNKNOWN_TOPIC_ID"},
-		"no permission":    {fetched{}, kerr.TopicAuthorizationFailed, true, true, 1, "AUTHORIZATION"},
+		"no memory":        {fetched{readable: end}, nil, false, retriesMax, "sends no records"},
+		"a new leader":     {fetched{readable: end - 1}, nil, false, 1 + retriesMax, "NOT_AVAILABLE"},
+		"a shorter log":    {fetched{}, kerr.OffsetOutOfRange, false, 1, "OFFSET_OUT_OF_RANGE"},
+		"a failing disk":   {fetched{logStart: 5}, kerr.KafkaStorageError, false, 1 + retriesMax, "health"},
+		"a deleted topic":  {fetched{}, kerr.UnknownTopicID, true, 1, errDeleted.Error()},
+		"an unknown topic": {fetched{}, kerr.UnknownTopicID, false, 1 + retriesMax, "UNKNOWN_TOPIC_ID"},
+		"no permission":    {fetched{}, kerr.TopicAuthorizationFailed, true, 1, "AUTHORIZATION"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			fetches := 0
-			c := &cluster{mayHideGaps: one.mayHideGaps}
+			c := &cluster{}
 			c.isDeleted = func(context.Context, partitionOf) bool { return one.isDeleted }
 			c.fetchFrom = func(ctx context.Context, _ partitionOf, _ int64, _ isolation) (fetched, error) {
 				fetches++

@@ -234,7 +234,7 @@ func (c *cluster) digest(ctx context.Context, p partitionOf, from, end int64) (d
 func (c *cluster) probing() *cluster {
 	out := &cluster{
 		client: c.client, admin: c.admin, limit: unlimited(), fetchBytes: probeBytes,
-		mayHideGaps: c.mayHideGaps, isDeleted: c.isDeleted,
+		isDeleted: c.isDeleted,
 	}
 	out.fetchFrom = out.fetch
 	return out

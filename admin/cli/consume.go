@@ -210,7 +210,8 @@ func (c *call) consumeOnward(
 	topic := t.topic.GetKafkaName()
 	switch {
 	case o.group != "":
-		options = append(options, kgo.ConsumeTopics(topic), kgo.ConsumerGroup(text.Decode(o.group)), kgo.AutoCommitMarks())
+		group := text.Decode(o.group)
+		options = append(options, kgo.ConsumeTopics(topic), kgo.ConsumerGroup(group), kgo.AutoCommitMarks())
 	case o.partition >= 0:
 		options = append(options, kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: {o.partition: start}}))
 	default:

@@ -43,19 +43,24 @@ type Cursor struct {
 // IsAtEnd is the only test of whether a partition has been read.
 func (c *Cursor) IsAtEnd() bool { return c.Position >= c.End }
 
-// Advance moves the position past the batches of a response, and returns their records before End. It sets the topic,
-// the partition and the offset in options.
-func (c *Cursor) Advance(
-	response *kmsg.FetchResponseTopicPartition, options kgo.ProcessFetchPartitionOpts, decompressor kgo.Decompressor,
-) ([]*kgo.Record, error) {
-	options.Topic, options.Partition, options.Offset = c.Topic, c.Partition, c.Position
+// advance moves a position past the batches of a response, and returns their records before End. A throttled fetch
+// gets a nil response.
+func (r Reader) advance(c *Cursor, response *kmsg.FetchResponseTopicPartition) ([]*kgo.Record, error) {
+	if response == nil {
+		return nil, errLeftOut
+	}
+	options := kgo.ProcessFetchPartitionOpts{Topic: c.Topic, Partition: c.Partition, Offset: c.Position}
+	if !r.Uncommitted {
+		options.IsolationLevel = kgo.ReadCommitted()
+	}
+	decompressor, _ := r.Client.OptValue(kgo.WithDecompressor).(kgo.Decompressor)
 	got, next := kgo.ProcessFetchPartition(options, response, decompressor, nil)
 	if got.Err != nil {
 		return nil, got.Err
 	}
 	c.Position = max(c.Position, next)
-	c.isHeld = options.IsolationLevel == kgo.ReadCommitted() &&
-		response.LastStableOffset <= c.Position && response.LastStableOffset < response.HighWatermark
+	stable := response.LastStableOffset
+	c.isHeld = !r.Uncommitted && stable <= c.Position && stable < response.HighWatermark
 	return slices.DeleteFunc(got.Records, func(r *kgo.Record) bool { return r.Offset >= c.End }), nil
 }
 
@@ -100,17 +105,4 @@ func (r Reader) fetch(ctx context.Context, cursors []Cursor) ([]*kmsg.FetchRespo
 		}
 	}
 	return out, nil
-}
-
-// advance is Cursor.Advance with the reader's settings. A throttled fetch gets a nil response.
-func (r Reader) advance(c *Cursor, response *kmsg.FetchResponseTopicPartition) ([]*kgo.Record, error) {
-	if response == nil {
-		return nil, errLeftOut
-	}
-	options := kgo.ProcessFetchPartitionOpts{IsolationLevel: kgo.ReadCommitted()}
-	if r.Uncommitted {
-		options.IsolationLevel = kgo.ReadUncommitted()
-	}
-	decompressor, _ := r.Client.OptValue(kgo.WithDecompressor).(kgo.Decompressor)
-	return c.Advance(response, options, decompressor)
 }

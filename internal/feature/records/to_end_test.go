@@ -57,7 +57,9 @@ func TestNoResponseWithoutRecordsEndsARead(t *testing.T) {
 			t.Parallel()
 			cluster, options := newCluster(t)
 			random, answers := rand.New(rand.NewPCG(seed, 0)), 0
-			codes := []int16{0, 0, 0, kerr.NotLeaderForPartition.Code, kerr.KafkaStorageError.Code, kerr.OffsetOutOfRange.Code}
+			codes := []int16{
+				0, 0, 0, kerr.NotLeaderForPartition.Code, kerr.KafkaStorageError.Code, kerr.OffsetOutOfRange.Code,
+			}
 			answerFetches(cluster, func(_ int64, p *kmsg.FetchResponseTopicPartition) bool {
 				p.ErrorCode = codes[random.IntN(len(codes))]
 				answers++

@@ -15,6 +15,7 @@ import (
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/client"
+	"github.com/ister-mq/ister/internal/feature/records"
 	"github.com/ister-mq/ister/internal/leaf/sleep"
 	"github.com/ister-mq/ister/scenarios/internal/history"
 	"github.com/ister-mq/ister/scenarios/internal/load"
@@ -323,26 +324,17 @@ func (e *Env) everything(ctx context.Context, topic string) (map[place]string, e
 	if err = errors.Join(err, ends.Error()); err != nil {
 		return nil, fmt.Errorf("look up where %s ends: %w", topic, err)
 	}
-	left, from := map[int32]int64{}, map[int32]kgo.Offset{}
-	ends.Each(func(o kadm.ListedOffset) {
-		if o.Offset > 0 {
-			left[o.Partition], from[o.Partition] = o.Offset, kgo.NewOffset().AtStart()
-		}
-	})
-	reader.AddConsumePartitions(map[string]map[int32]kgo.Offset{topic: from})
+	var cursors []*records.Cursor
+	for _, end := range ends.Offsets().Sorted() {
+		cursors = append(cursors, &records.Cursor{Topic: topic, Partition: end.Partition, End: end.At})
+	}
 	found := map[place]string{}
-	for len(left) > 0 {
-		reader.PollFetches(ctx).EachRecord(func(r *kgo.Record) {
-			if end, isOpen := left[r.Partition]; isOpen && r.Offset < end {
-				found[place{r.Partition, r.Offset}] = load.UID(r.Value)
-			}
-			if r.Offset >= left[r.Partition]-1 {
-				delete(left, r.Partition)
-			}
-		})
-		if ctx.Err() != nil {
-			return nil, fmt.Errorf("read %s: %w", topic, ctx.Err())
-		}
+	err = records.Reader{Client: reader, Uncommitted: true}.ToEnd(ctx, cursors, func(r *kgo.Record) error {
+		found[place{r.Partition, r.Offset}] = load.UID(r.Value)
+		return nil
+	})
+	if err != nil {
+		return nil, err
 	}
 	return found, nil
 }

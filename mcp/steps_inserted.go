@@ -27,7 +27,8 @@ var releasedAfter = map[string]map[string]string{
 	"rack-spread":     {"first": "moved"},
 	"scale-for-load":  {"quiet_topics": "cluster"},
 	"scale-in-staged": {"started": "status_back"},
-	"standby-promote": {"killed": "early", "promoted": "wiped_too"},
+	"standby-promote": {"killed": "early", "promoted": "wiped_too", "position": "there"},
+	"upgrade-rolling": {"moved": "writing"},
 }
 
 // insertedSteps are the steps between two that were neighbours in a release.

@@ -81,8 +81,8 @@ aspects:
       - {id: written, title: Write records, load.wait: {load: "${writers.id}", acked: "${params.rate * 2}"}}
       - {id: stopped, title: Stop writing, load.stop: {load: "${writers.id}"}}
       - {id: there, title: Compare it with what was acknowledged, standby.arrived: {topic: "${standby.topic}", ends: "${promoted.ends}", before: "${load.id}", after: "${writers.id}"}, otherwise: "keep the run's directory: a loss is a fault of the standby"}
-      - {id: position, title: Look where the consumer group is, groups.position: {group: readers, topics: ["${standby.topic}"]}}
       - {id: lost, title: See that only the lost topic is offline, cluster.status: {}, until: {that: offline == params.partitions, within: 30s}}
+      - {id: position, title: Look where the consumer group is, groups.position: {group: readers, topics: ["${standby.topic}"]}}
     guards:
       - {id: records, title: records had arrived, that: there.arrived >= params.rate * 3}
     criteria:

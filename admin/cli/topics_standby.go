@@ -90,6 +90,9 @@ A source that does not answer may have records that the standby lacks. Only
 			request.Force = request.Force || request.AcceptDataLoss // for brokers that know only force
 			return show(c, c.Topics.PromoteTopic, &request, func(w io.Writer, r *adminv1.PromoteTopicResponse) {
 				printStandby(w, r.GetStandby())
+				if request.GetAcceptDataLoss() {
+					fmt.Fprintln(w, "\nWhatever the source has beyond these offsets is given up.")
+				}
 				if r.GetDryRun() {
 					fmt.Fprintln(w, "\nDry run: nothing was changed.")
 					return

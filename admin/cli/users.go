@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"time"
 
@@ -14,6 +15,7 @@ import (
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/client"
 	"github.com/ister-mq/ister/internal/leaf/names"
+	"github.com/ister-mq/ister/internal/leaf/text"
 )
 
 func (a *app) usersCommand() *cobra.Command {
@@ -45,13 +47,23 @@ authorization on, so log in next.`,
 			if err != nil {
 				return err
 			}
-			return c.printPassword(r, r.GetPassword(), fmt.Sprintf("Created user %s, with %s.", request.GetName(), rolesOf(r.GetUser())))
+			words := fmt.Sprintf("Created user %s, with %s.", request.GetName(), rolesOf(r.GetUser()))
+			if slices.Contains(r.GetUser().GetRoles(), "admin") && c.needsLogin() {
+				words += " Authorization is on, so log in next: ister admin login " + text.Word(request.GetName())
+			}
+			return c.printPassword(r, r.GetPassword(), words)
 		}),
 	}
 	c.Flags().StringArrayVar(&request.Roles, "role", nil, "a role, as roles list shows them; can be repeated")
 	c.Flags().StringVar(&passwordFile, "password-file", "", "file with the password")
 	c.Flags().BoolVar(&request.WithoutPassword, "no-password", false, "for a user who only logs in with a certificate")
 	return c
+}
+
+// needsLogin reports that the cluster refuses this caller for want of a login, as it does after its first admin.
+func (c *call) needsLogin() bool {
+	_, err := c.Access.ListUsers(c.context, &adminv1.ListUsersRequest{})
+	return client.IsReason(err, "LOGIN_REQUIRED")
 }
 
 func rolesOf(u *adminv1.User) string { return cmp.Or(strings.Join(u.GetRoles(), ", "), "no role") }
@@ -116,7 +128,11 @@ them or the old password.`,
 				return err
 			}
 			r.Password = made
-			return c.printPassword(r, r.GetPassword(), fmt.Sprintf("%s has %s.", request.GetName(), rolesOf(r.GetUser())))
+			words := fmt.Sprintf("%s has %s.", request.GetName(), rolesOf(r.GetUser()))
+			if request.GetPassword() != "" {
+				words += " The password is set, and tokens and logins from an earlier one are revoked."
+			}
+			return c.printPassword(r, r.GetPassword(), words)
 		}),
 	}
 	c.Flags().BoolVar(&request.NewPassword, "new-password", false, "make a new password, and print it once")

@@ -20,5 +20,5 @@ func (j *judge) access() string {
 		}
 		j.found(severity, f.GetCode(), object{name: f.GetObject()}, f.GetRemedy(), "%s", f.GetMessage())
 	}
-	return "some ACLs or quotas have no effect"
+	return "some users, ACLs or quotas have no effect"
 }

@@ -183,6 +183,9 @@ func (d Decision) refusal(p Principal, a Action, r Resource) *refusal.Refusal {
 	if p == Anonymous {
 		return refusal.New(refusal.LoginRequired, r.String(), fmt.Sprintf("only who has logged in may %s %s", a, text.Show(r.String())), "log in: see `ister admin login --help`")
 	}
+	if a == Alter && r == AccessPart { // That right would make the user an admin.
+		return refusal.New(refusal.NotAuthorized, r.String(), what+": no rule allows it", "ask an admin to make the change")
+	}
 	name := p.Name
 	if strings.Contains(name, ":") { // Without its type, the name would be read as TYPE:NAME.
 		name = p.String()

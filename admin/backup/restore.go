@@ -207,7 +207,8 @@ func (r *restore) run(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	if err := r.restoreSchemas(ctx); err != nil {
+	finishSchemas, err := r.beginSchemas(ctx)
+	if err != nil {
 		return err
 	}
 	if r.what.Access { // before the topics, which are never there without their rules
@@ -226,7 +227,8 @@ func (r *restore) run(ctx context.Context) (err error) {
 	// Groups are set before the records are written, so that their members need not wait with other topics, and again
 	// afterwards, because their offsets may have been deleted in all that time.
 	for _, step := range []func(context.Context) error{
-		r.restoreSettings, r.createTopics, r.nameSubjects, r.setPositions, r.writeTopics, r.setPositions, r.openTopics,
+		r.restoreSettings, r.createTopics, r.setPositions, finishSchemas, r.nameSubjects,
+		r.writeTopics, r.setPositions, r.openTopics,
 	} {
 		if err := step(ctx); err != nil {
 			return err

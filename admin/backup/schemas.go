@@ -147,12 +147,30 @@ func (r *restore) nameSubjects(ctx context.Context) error {
 	return nil
 }
 
-// restoreSchemas must run before all other changes, so that no record is read while its schema id means another schema.
+// beginSchemas runs before all other changes, and finish before the first record is written. So no record is read while
+// its schema id means another schema.
+//
+// Looking for the ids reads all records, which takes long. If the cluster has schemas, that comes first, since a clash
+// has to be refused before anything is changed. Without schemas nothing can clash, and it waits until the topics are
+// closed, so that applications which start meanwhile cannot create them and write to them.
+func (r *restore) beginSchemas(ctx context.Context) (finish func(context.Context) error, _ error) {
+	here, err := r.Admin.Schemas().Export(ctx)
+	if isEmpty := err == nil && len(here.Versions) == 0; isEmpty && !r.what.DryRun {
+		return r.restoreSchemas, r.importSchemas(ctx, &idSurvey{})
+	}
+	return func(context.Context) error { return nil }, r.restoreSchemas(ctx)
+}
+
 func (r *restore) restoreSchemas(ctx context.Context) error {
 	survey, err := r.surveyIDs(ctx)
 	if err != nil {
 		return err
 	}
+	return r.importSchemas(ctx, survey)
+}
+
+// importSchemas brings back the schemas that the topics and the ids of a survey need, and reserves the other ids.
+func (r *restore) importSchemas(ctx context.Context, survey *idSurvey) error {
 	var wanted *client.SchemaExport
 	if !r.what.WithoutSchemas {
 		if err := r.judgeClash(ctx, survey.clash); err != nil {
@@ -165,7 +183,8 @@ func (r *restore) restoreSchemas(ctx context.Context) error {
 	}
 	export := *wanted
 	export.NextID = schema.NextIDAfter(max(export.NextID, survey.highest))
-	r.schemas, err = r.Admin.Schemas().Import(ctx, export, r.what.DryRun)
+	added, err := r.Admin.Schemas().Import(ctx, export, r.what.DryRun)
+	r.schemas += added
 	refused := client.AsRefusal(err)
 	if refused == nil || refused.Kind == adminv1.Refusal_UNAVAILABLE {
 		return err

@@ -116,7 +116,7 @@ func (a *applications) close() {
 type joinGate struct {
 	// done is closed when the member has been given the partitions.
 	done chan struct{}
-	// read has the objects that were read once. That first read looks for schema ids, before the topic exists.
+	// read has the objects that were read once. That first read looks for schema ids, maybe before the topic exists.
 	read sync.Map
 }
 

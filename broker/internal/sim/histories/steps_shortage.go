@@ -47,6 +47,8 @@ func (h *history) duringShortage(s *site, work func()) {
 		h.stop(s, m, h.oneIn(2))
 	}
 	h.waitFenced(s)
+	// It is an outage also if nobody is down: a first schema waits for the registry's topic until its command times out.
+	s.outages = append(s.outages, func() {})
 	work()
 	for _, p := range s.partitions() {
 		_ = h.write(p, 1, 0) // The model has the outcome.

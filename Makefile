@@ -274,12 +274,12 @@ prove-kafka: ## ister prove fails an Apache Kafka that loses records, and logs i
 
 .PHONY: scale-kafka
 scale-kafka: build ## ister kafka takes Apache Kafka with SASL from 3 to 4 brokers and back, while it and a broker are killed; QUICK=1 for less (needs Java, Maven)
-	$(if $(QUICK),,go test -count=1 -run 'Accidents|Histories' ./internal/feature/kafkaops -everywhere -histories 2000)
+	$(if $(QUICK),,go test -count=1 -run 'Accidents|Histories' ./admin/kafkaops -everywhere -histories 2000)
 	ISTER=$(CURDIR)/bin/ister go test -tags jvm -count=1 -timeout 30m -v ./setups/kafka $(if $(QUICK),-short)
 
 .PHONY: kafka-contract
 kafka-contract: ## Apache Kafka 3.9, 4.1 and 4.4 answer as the model of ister kafka does; ONLY=3.9.1, REWRITE=1 records them (needs Java, Maven)
-	go test -tags jvm -count=1 -timeout 30m -v -run 'KafkaAnswersAsRecorded/$(ONLY)' ./internal/feature/kafkaops $(if $(REWRITE),-rewrite)
+	go test -tags jvm -count=1 -timeout 30m -v -run 'KafkaAnswersAsRecorded/$(ONLY)' ./admin/kafkaops $(if $(REWRITE),-rewrite)
 
 .PHONY: clients
 clients: build ## the examples for Rust and Node.js, as their skills say (needs Cargo, librdkafka, Node.js 24 or micromamba)

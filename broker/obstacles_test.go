@@ -21,8 +21,8 @@ import (
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/cli"
 	"github.com/ister-mq/ister/admin/client"
+	"github.com/ister-mq/ister/admin/ports"
 	"github.com/ister-mq/ister/broker/internal/metadata"
-	"github.com/ister-mq/ister/internal/feature/ports"
 )
 
 // obstacle is something that may keep a command from doing all of its work.

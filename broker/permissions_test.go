@@ -106,7 +106,7 @@ func toolPermissions(t *testing.T, methods []access.Entry) []access.Entry {
 		c.methods[m.Name] = m
 	}
 	tools := map[string][]string{} // functions by tool
-	for _, dir := range []string{"../admin/health", "../internal/feature/ops", "../mcp"} {
+	for _, dir := range []string{"../admin/health", "../admin/ops", "../mcp"} {
 		names, err := os.ReadDir(dir)
 		if err != nil {
 			t.Fatal(err)

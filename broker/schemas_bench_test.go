@@ -13,7 +13,7 @@ import (
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/client"
-	"github.com/ister-mq/ister/internal/feature/schema"
+	"github.com/ister-mq/ister/internal/schema"
 	"github.com/ister-mq/ister/setups/porttest"
 )
 

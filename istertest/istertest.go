@@ -24,8 +24,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/ister-mq/ister/internal/feature/devcluster"
 	"github.com/ister-mq/ister/internal/leaf/names"
+	"github.com/ister-mq/ister/setups/devcluster"
 )
 
 // Option changes the cluster that [Start] or [New] starts.

@@ -12,8 +12,8 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/ister-mq/ister/broker"
-	"github.com/ister-mq/ister/internal/feature/devcluster"
 	"github.com/ister-mq/ister/internal/leaf/text"
+	"github.com/ister-mq/ister/setups/devcluster"
 )
 
 // brokerVariable marks a process of the test binary that is to be a broker.

@@ -16,7 +16,7 @@ func TestAdviceNamesOnlyWhatAToolCanDo(t *testing.T) {
 	t.Parallel()
 	command := regexp.MustCompile("`(?:ister admin )?(?:" + strings.Join(advice.Groups, "|") + ") [a-z][^`\"\n]*`")
 	var advised []string
-	for _, pattern := range []string{"../broker/internal/*/*.go", "../admin/health/*.go", "../internal/feature/ops/*.go"} {
+	for _, pattern := range []string{"../broker/internal/*/*.go", "../admin/health/*.go", "../admin/ops/*.go"} {
 		files, _ := filepath.Glob(pattern)
 		for _, file := range files {
 			source, err := os.ReadFile(file)

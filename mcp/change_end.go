@@ -8,7 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/ister-mq/ister/admin/adminv1"
-	"github.com/ister-mq/ister/internal/feature/ops"
+	"github.com/ister-mq/ister/admin/ops"
 )
 
 // awaitChange waits for the end of a change that has been answered. It returns an answer whose summary, fields and next

@@ -14,12 +14,12 @@ import (
 	"time"
 
 	"github.com/ister-mq/ister/admin/client"
-	"github.com/ister-mq/ister/internal/feature/kafkalogin"
-	"github.com/ister-mq/ister/internal/feature/kafkaops"
-	"github.com/ister-mq/ister/internal/feature/runfile"
+	"github.com/ister-mq/ister/admin/kafkaops"
+	"github.com/ister-mq/ister/internal/kafkalogin"
 	"github.com/ister-mq/ister/internal/leaf/flagname"
 	"github.com/ister-mq/ister/internal/leaf/platform"
 	"github.com/ister-mq/ister/internal/leaf/sleep"
+	"github.com/ister-mq/ister/internal/runfile"
 )
 
 // The tools for Apache Kafka reach only the cluster that the server was started for. Moves take longer than a call, so

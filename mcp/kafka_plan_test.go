@@ -7,7 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kfake"
 
-	"github.com/ister-mq/ister/internal/feature/kafkaops"
+	"github.com/ister-mq/ister/admin/kafkaops"
 )
 
 func TestAnAgentNarrowsSavesAndReviewsAPlanForKafka(t *testing.T) {

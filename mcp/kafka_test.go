@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/ister-mq/ister/internal/feature/kafkaops"
+	"github.com/ister-mq/ister/admin/kafkaops"
 )
 
 // make scale-kafka has an agent decommission a broker of a real Kafka.

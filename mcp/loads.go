@@ -2,7 +2,7 @@ package mcp
 
 import (
 	"github.com/ister-mq/ister/admin/adminv1"
-	"github.com/ister-mq/ister/internal/feature/ops"
+	"github.com/ister-mq/ister/admin/ops"
 )
 
 type brokerLoad = ops.LoadRow

@@ -17,8 +17,8 @@ import (
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/client"
-	"github.com/ister-mq/ister/internal/feature/runfile"
 	"github.com/ister-mq/ister/internal/leaf/sleep"
+	"github.com/ister-mq/ister/internal/runfile"
 	"github.com/ister-mq/ister/internal/testkit/testwait"
 	"github.com/ister-mq/ister/scenarios/scenariotest"
 	"github.com/ister-mq/ister/setups/process"

@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"github.com/ister-mq/ister/admin/adminv1"
-	"github.com/ister-mq/ister/internal/feature/ops"
+	"github.com/ister-mq/ister/admin/ops"
 )
 
 func movesTools() []tool {

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/ister-mq/ister/admin/adminv1"
-	"github.com/ister-mq/ister/internal/feature/ops"
+	"github.com/ister-mq/ister/admin/ops"
 	"github.com/ister-mq/ister/internal/leaf/xslices"
 )
 

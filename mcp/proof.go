@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"github.com/ister-mq/ister/admin/adminv1"
-	"github.com/ister-mq/ister/internal/feature/runfile"
 	"github.com/ister-mq/ister/internal/leaf/sleep"
 	"github.com/ister-mq/ister/internal/leaf/text"
+	"github.com/ister-mq/ister/internal/runfile"
 )
 
 // With prove, a change is made inside the scenario of `ister prove`, which outlives the client and the server. The

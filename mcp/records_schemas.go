@@ -8,7 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/ister-mq/ister/internal/feature/records"
+	"github.com/ister-mq/ister/admin/records"
 	"github.com/ister-mq/ister/internal/leaf/text"
 )
 

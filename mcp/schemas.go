@@ -10,8 +10,8 @@ import (
 	"strings"
 
 	"github.com/ister-mq/ister/admin/client"
-	schemas "github.com/ister-mq/ister/internal/feature/schema"
 	"github.com/ister-mq/ister/internal/leaf/xslices"
+	schemas "github.com/ister-mq/ister/internal/schema"
 )
 
 var (

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/ister-mq/ister/internal/feature/runfile"
+	"github.com/ister-mq/ister/internal/runfile"
 )
 
 // taskMessage has the fields by which requests, responses and notifications speak of a task.

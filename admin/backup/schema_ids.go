@@ -11,7 +11,7 @@ import (
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/client"
-	"github.com/ister-mq/ister/internal/feature/schema"
+	"github.com/ister-mq/ister/internal/schema"
 )
 
 // idSurvey is what the records of a restore say of schema ids.

@@ -16,7 +16,7 @@ import (
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/client"
-	"github.com/ister-mq/ister/internal/feature/schema"
+	"github.com/ister-mq/ister/internal/schema"
 )
 
 // levelOfSchemas is the format level from which a cluster has a schema registry.

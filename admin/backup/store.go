@@ -4,7 +4,7 @@ import (
 	"context"
 	"regexp"
 
-	"github.com/ister-mq/ister/internal/feature/objectstore"
+	"github.com/ister-mq/ister/internal/objectstore"
 )
 
 // Store keeps objects by name. Names are relative paths with slashes. An object appears whole or

@@ -13,7 +13,7 @@ import (
 	"github.com/johannesboyne/gofakes3/backend/s3mem"
 
 	"github.com/ister-mq/ister/admin/client"
-	"github.com/ister-mq/ister/internal/feature/objectstore"
+	"github.com/ister-mq/ister/internal/objectstore"
 )
 
 func openStore(t *testing.T, place string) Store {

@@ -2,7 +2,7 @@ package cli
 
 import (
 	"github.com/ister-mq/ister/admin/backup"
-	"github.com/ister-mq/ister/internal/feature/ports"
+	"github.com/ister-mq/ister/admin/ports"
 )
 
 const placeExample = "/mnt/backups/ister"

@@ -5,7 +5,7 @@ import (
 	"io"
 
 	"github.com/ister-mq/ister/admin/adminv1"
-	"github.com/ister-mq/ister/internal/feature/ops"
+	"github.com/ister-mq/ister/admin/ops"
 )
 
 // printPlanLoads prints what each broker carries before and after a plan.

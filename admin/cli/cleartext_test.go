@@ -23,7 +23,7 @@ import (
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/client"
-	"github.com/ister-mq/ister/internal/feature/ports"
+	"github.com/ister-mq/ister/admin/ports"
 )
 
 const wireSecret = "s3cretOnTheWire"

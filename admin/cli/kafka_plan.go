@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/ister-mq/ister/admin/adminv1"
-	"github.com/ister-mq/ister/internal/feature/kafkaops"
+	"github.com/ister-mq/ister/admin/kafkaops"
 	"github.com/ister-mq/ister/internal/leaf/text"
 )
 

@@ -15,14 +15,14 @@ import (
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/client"
-	"github.com/ister-mq/ister/internal/feature/kafkalogin"
-	"github.com/ister-mq/ister/internal/feature/kafkaops"
-	"github.com/ister-mq/ister/internal/feature/runfile"
+	"github.com/ister-mq/ister/admin/kafkaops"
+	"github.com/ister-mq/ister/internal/kafkalogin"
 	"github.com/ister-mq/ister/internal/leaf/atomicfile"
 	"github.com/ister-mq/ister/internal/leaf/flagname"
 	"github.com/ister-mq/ister/internal/leaf/platform"
 	"github.com/ister-mq/ister/internal/leaf/sleep"
 	"github.com/ister-mq/ister/internal/leaf/userinput"
+	"github.com/ister-mq/ister/internal/runfile"
 )
 
 const (

@@ -18,8 +18,8 @@ import (
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/client"
-	"github.com/ister-mq/ister/internal/feature/kafkalogin"
-	"github.com/ister-mq/ister/internal/feature/perf"
+	"github.com/ister-mq/ister/admin/perf"
+	"github.com/ister-mq/ister/internal/kafkalogin"
 	"github.com/ister-mq/ister/internal/leaf/flagname"
 	"github.com/ister-mq/ister/internal/leaf/userinput"
 )

@@ -15,7 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"golang.org/x/term"
 
-	"github.com/ister-mq/ister/internal/feature/records"
+	"github.com/ister-mq/ister/admin/records"
 	"github.com/ister-mq/ister/internal/leaf/userinput"
 )
 

@@ -9,7 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/ister-mq/ister/internal/feature/records"
+	"github.com/ister-mq/ister/admin/records"
 )
 
 // failureGrace is how long records that are on their way may still be acknowledged after another one failed.

@@ -14,7 +14,7 @@ import (
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/client"
-	"github.com/ister-mq/ister/internal/feature/ops"
+	"github.com/ister-mq/ister/admin/ops"
 )
 
 // repeatEvery is how often an unchanged progress line is repeated where lines are

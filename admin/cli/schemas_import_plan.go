@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/ister-mq/ister/admin/client"
-	"github.com/ister-mq/ister/internal/feature/schema"
+	"github.com/ister-mq/ister/internal/schema"
 )
 
 type subjectVersion struct {

@@ -7,7 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/ister-mq/ister/admin/adminv1"
-	"github.com/ister-mq/ister/internal/feature/ops"
+	"github.com/ister-mq/ister/admin/ops"
 )
 
 func (a *app) upgradeCommand() *cobra.Command {

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/ister-mq/ister/admin/adminv1"
-	"github.com/ister-mq/ister/internal/feature/ops"
+	"github.com/ister-mq/ister/admin/ops"
 )
 
 // resetTarget answers GET /ui/reset-target?to=15m&zone=Europe/Berlin&utc_offset=3600 with a ResetOffsetsRequest that

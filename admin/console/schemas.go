@@ -13,8 +13,8 @@ import (
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/client"
-	"github.com/ister-mq/ister/internal/feature/schema"
 	"github.com/ister-mq/ister/internal/leaf/userinput"
+	"github.com/ister-mq/ister/internal/schema"
 )
 
 const (

@@ -16,9 +16,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/ister-mq/ister/broker"
-	"github.com/ister-mq/ister/internal/feature/devcluster"
 	"github.com/ister-mq/ister/internal/leaf/text"
 	"github.com/ister-mq/ister/internal/leaf/userinput"
+	"github.com/ister-mq/ister/setups/devcluster"
 )
 
 // devWatchEvery is how often `ister dev` checks that its parent and its brokers are alive.

@@ -17,8 +17,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/ister-mq/ister/internal/feature/devcluster"
 	"github.com/ister-mq/ister/internal/leaf/platform"
+	"github.com/ister-mq/ister/setups/devcluster"
 	"github.com/ister-mq/ister/setups/porttest"
 )
 

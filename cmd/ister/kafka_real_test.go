@@ -18,8 +18,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/ister-mq/ister/internal/feature/runfile"
 	"github.com/ister-mq/ister/internal/leaf/sleep"
+	"github.com/ister-mq/ister/internal/runfile"
 	"github.com/ister-mq/ister/internal/testkit/securedkafka"
 	"github.com/ister-mq/ister/setups/apachekafka"
 	"github.com/ister-mq/ister/setups/porttest"

@@ -1,7 +1,7 @@
 // Package kafka is the setup whose brokers are Apache Kafka's, as processes on this machine. They end with the runner,
 // however that ends.
 //
-// Scenarios scale it through the admin API, which the runner's own process serves on top of internal/feature/kafkaops.
+// Scenarios scale it through the admin API, which the runner's own process serves on top of admin/kafkaops.
 // So a run tests the very code of `ister kafka rebalance` and `ister kafka decommission`.
 //
 // File map:

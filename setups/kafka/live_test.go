@@ -23,8 +23,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/ister-mq/ister/internal/feature/kafkalogin"
-	"github.com/ister-mq/ister/internal/feature/kafkaops"
+	"github.com/ister-mq/ister/admin/kafkaops"
+	"github.com/ister-mq/ister/internal/kafkalogin"
 	"github.com/ister-mq/ister/internal/leaf/sleep"
 	"github.com/ister-mq/ister/setups/apachekafka"
 )

@@ -21,10 +21,10 @@ import (
 	"github.com/ister-mq/ister/broker/internal/tier"
 	"github.com/ister-mq/ister/broker/internal/tiering"
 	"github.com/ister-mq/ister/broker/internal/vfs"
-	"github.com/ister-mq/ister/internal/feature/objectstore"
 	"github.com/ister-mq/ister/internal/leaf/awake"
 	"github.com/ister-mq/ister/internal/leaf/sleep"
 	"github.com/ister-mq/ister/internal/leaf/xslices"
+	"github.com/ister-mq/ister/internal/objectstore"
 )
 
 // Control is the control plane as the data plane uses it.

@@ -14,7 +14,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/telemetry"
 	"github.com/ister-mq/ister/broker/internal/tier"
 	"github.com/ister-mq/ister/broker/internal/tiering"
-	"github.com/ister-mq/ister/internal/feature/objectstore"
+	"github.com/ister-mq/ister/internal/objectstore"
 )
 
 // The log of a tiered partition knows nothing of the store: its start is the local start, in which replicas differ.

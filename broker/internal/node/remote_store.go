@@ -5,7 +5,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/ister-mq/ister/internal/feature/objectstore"
+	"github.com/ister-mq/ister/internal/objectstore"
 )
 
 const remoteStoreSetting = "remote-store"

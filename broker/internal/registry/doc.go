@@ -10,7 +10,7 @@
 //   - Values that a State points to never change, so a Clone shares them and can be read while the original moves on.
 //   - A change costs the logarithm of the registry's size, and otherwise grows only with the versions of its subject.
 //
-// It does not parse or compare schemas (internal/feature/schema), know who asks (rest), or store anything (coordinator).
+// It does not parse or compare schemas (internal/schema), know who asks (rest), or store anything (coordinator).
 //
 // Files:
 //

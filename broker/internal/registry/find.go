@@ -3,7 +3,7 @@ package registry
 import (
 	"slices"
 
-	"github.com/ister-mq/ister/internal/feature/schema"
+	"github.com/ister-mq/ister/internal/schema"
 )
 
 // Lookup finds the newest version of a subject that has a schema.

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/ister-mq/ister/broker/internal/record"
-	"github.com/ister-mq/ister/internal/feature/schema"
+	"github.com/ister-mq/ister/internal/schema"
 )
 
 // unpackedMax bounds a batch that is searched for schema ids, once it is decompressed.

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/ister-mq/ister/internal/feature/schema"
+	"github.com/ister-mq/ister/internal/schema"
 )
 
 // Cache keeps parsed schemas, as many as it likes. It must be safe for concurrent use.

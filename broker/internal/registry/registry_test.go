@@ -13,7 +13,7 @@ import (
 	"testing"
 
 	"github.com/ister-mq/ister/broker/internal/record"
-	"github.com/ister-mq/ister/internal/feature/schema"
+	"github.com/ister-mq/ister/internal/schema"
 )
 
 type mapCache map[*Entry]*schema.Schema

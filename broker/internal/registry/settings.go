@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/ister-mq/ister/broker/internal/record"
-	"github.com/ister-mq/ister/internal/feature/schema"
+	"github.com/ister-mq/ister/internal/schema"
 )
 
 // Mode says which changes a subject takes.

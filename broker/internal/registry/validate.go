@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/ister-mq/ister/broker/internal/record"
-	"github.com/ister-mq/ister/internal/feature/schema"
+	"github.com/ister-mq/ister/internal/schema"
 )
 
 // unpackedBytesMax bounds what a compressed batch may unpack to.

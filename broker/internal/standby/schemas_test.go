@@ -15,7 +15,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/registry"
 	"github.com/ister-mq/ister/broker/internal/statemachine"
 	"github.com/ister-mq/ister/broker/internal/trie"
-	"github.com/ister-mq/ister/internal/feature/schema"
+	"github.com/ister-mq/ister/internal/schema"
 )
 
 // fakeCluster has a standby topic and a registry, and counts what is appended.

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/ister-mq/ister/internal/feature/objectstore"
+	"github.com/ister-mq/ister/internal/objectstore"
 )
 
 // listedStore counts the objects in its listings.

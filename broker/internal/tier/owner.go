@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/ister-mq/ister/broker/internal/model"
-	"github.com/ister-mq/ister/internal/feature/objectstore"
+	"github.com/ister-mq/ister/internal/objectstore"
 )
 
 // The first node that reaches a store writes a marker object into it, and the metadata keeps the marker's token. The

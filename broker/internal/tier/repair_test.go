@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/ister-mq/ister/broker/internal/budget"
-	"github.com/ister-mq/ister/internal/feature/objectstore"
+	"github.com/ister-mq/ister/internal/objectstore"
 )
 
 func TestVouchFindsEveryLostObjectAndRepairWritesTheSameBytes(t *testing.T) {

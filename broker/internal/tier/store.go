@@ -12,7 +12,7 @@ import (
 
 	"github.com/ister-mq/ister/broker/internal/budget"
 	"github.com/ister-mq/ister/broker/internal/tiering"
-	"github.com/ister-mq/ister/internal/feature/objectstore"
+	"github.com/ister-mq/ister/internal/objectstore"
 )
 
 // DefaultChunkBytes is the size at which a chunk is cut. It bounds what a new replica copies of one partition.

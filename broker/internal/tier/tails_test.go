@@ -12,7 +12,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/record"
-	"github.com/ister-mq/ister/internal/feature/objectstore"
+	"github.com/ister-mq/ister/internal/objectstore"
 )
 
 // cut appends a record and uploads the backlog. The head stays as it is.

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/ister-mq/ister/broker/internal/model"
-	"github.com/ister-mq/ister/internal/feature/objectstore"
 	"github.com/ister-mq/ister/internal/leaf/sleep"
+	"github.com/ister-mq/ister/internal/objectstore"
 )
 
 const (

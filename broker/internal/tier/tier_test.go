@@ -18,7 +18,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/segment"
 	"github.com/ister-mq/ister/broker/internal/tiering"
 	"github.com/ister-mq/ister/broker/internal/vfs"
-	"github.com/ister-mq/ister/internal/feature/objectstore"
+	"github.com/ister-mq/ister/internal/objectstore"
 )
 
 // memoryStore is a store without a disk.

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/ister-mq/ister/internal/feature/objectstore"
+	"github.com/ister-mq/ister/internal/objectstore"
 )
 
 // A store may fail for some objects only: a lifecycle rule has archived them, or a policy covers their prefix. Probing

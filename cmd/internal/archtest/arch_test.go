@@ -30,8 +30,8 @@ var layers = [][]string{
 	{"internal/leaf/changenote", "internal/leaf/cleartext", "internal/leaf/practice", "internal/leaf/room"},
 	{"internal/leaf/advice", "internal/leaf/invocation", "internal/leaf/probe", "internal/leaf/knownsettings", "internal/leaf/timeleft"},
 	{"internal/leaf/atomicfile", "internal/leaf/sleep", "scenarios/internal/intern", "scenarios/internal/same", "scenarios/internal/nemesis", "internal/testkit/testissuer"},
-	{"internal/feature/objectstore", "internal/testkit/s3test", "internal/testkit/testwait", "internal/feature/runfile", "scenarios/internal/children", "scenarios/internal/secret", "internal/feature/schema", "internal/feature/clientauth"},
-	{"internal/feature/kafkalogin", "internal/testkit/securedkafka"},
+	{"internal/objectstore", "internal/testkit/s3test", "internal/testkit/testwait", "internal/runfile", "scenarios/internal/children", "scenarios/internal/secret", "internal/schema", "internal/clientauth"},
+	{"internal/kafkalogin", "internal/testkit/securedkafka"},
 	{"broker/internal/model", "admin/adminv1", "scenarios/internal/history", "setups", "internal/testkit/chromium", "internal/leaf/spelling", "internal/leaf/awake"},
 	{"broker/internal/refusal", "admin/adminv1/adminv1connect"},
 	{"broker/internal/record", "broker/internal/trie", "broker/internal/placement/tuning"},
@@ -59,15 +59,15 @@ var layers = [][]string{
 	{"broker", "broker/internal/sim/cmd"},
 	// tools, through the admin API and Kafka clients only
 	{"admin/client", "scenarios/internal/spec", "scenarios/internal/byhand", "scenarios/internal/verdict", "setups/internal/build", "setups/internal/settings", "setups/porttest"},
-	{"internal/feature/records"},
-	{"internal/feature/ops", "internal/feature/kafkaops", "internal/feature/perf", "scenarios/internal/effect"},
+	{"admin/records"},
+	{"admin/ops", "admin/kafkaops", "admin/perf", "scenarios/internal/effect"},
 	{"setups/process", "setups/apachekafka", "setups/internal/chart"},
 	{"setups/internal/docker", "setups/kubernetes", "setups/kafka"},
 	{"admin/health", "admin/backup", "admin/capacity", "admin/operate"}, // operate is a program of its own, beside the brokers on Kubernetes
-	{"scenarios/internal/intercept", "scenarios/internal/driver", "internal/feature/ports", "scenarios/internal/postgres"},
+	{"scenarios/internal/intercept", "scenarios/internal/driver", "admin/ports", "scenarios/internal/postgres"},
 	{"scenarios/internal/explore", "scenarios/internal/dependency", "scenarios/internal/spotcheck"},
 	{"admin/cli", "admin/console", "scenarios/internal/app", "scenarios/internal/load", "scenarios/internal/report", "setups/fault", "setups/attach"},
-	{"internal/feature/devcluster", "setups/container", "setups/netns", "setups/pods", "broker/internal/sim/realnode"}, // which asks for the cluster's health
+	{"setups/devcluster", "setups/container", "setups/netns", "setups/pods", "broker/internal/sim/realnode"}, // which asks for the cluster's health
 	{"broker/internal/sim/histories", "broker/internal/sim/uptime"},
 	{"setups/compose", "broker/internal/sim/realnode/cmd"},
 	{"scenarios/internal/verb", "setups/setuptest"},
@@ -108,13 +108,8 @@ var walls = []struct{ from, to, why string }{
 	{"mcp", "broker", "agents use the admin API"},
 	{"scenarios", "broker", "a scenario that peeks inside proves nothing"},
 	{"setups", "broker", "a setup starts binaries"},
-	{"internal/feature/", "broker", "what the tools share is a tool too"},
 	{"broker", "admin/cli", "the broker does not know its tools"},
 	{"broker", "scenarios", "the broker does not know its tools"},
-	{"internal/leaf/", "internal/feature/", "a leaf knows only other leaves"},
-	{"internal/leaf/", "internal/testkit/", "a leaf knows only other leaves"},
-	{"internal/leaf/", "admin/", "a leaf knows only other leaves"},
-	{"internal/leaf/", "setups", "a leaf knows only other leaves"},
 }
 
 // adapters never import each other.
@@ -183,8 +178,14 @@ func TestProductsKeepTheirWalls(t *testing.T) {
 			if name == "broker/internal/sim/histories" && strings.HasPrefix(dep, "admin/") {
 				continue // It types the real commands, and follows their advice.
 			}
-			if name == "internal/feature/kafkaops" && dep == "broker/planner" {
+			if name == "admin/kafkaops" && dep == "broker/planner" {
 				continue // It is a function of plain values, and reaches no broker.
+			}
+			if strings.HasPrefix(name, "internal/") && dep != imp && !strings.HasPrefix(dep, "internal/") {
+				t.Errorf("%s imports %s: what the broker and its tools share knows none of them", name, dep)
+			}
+			if strings.HasPrefix(name, "internal/leaf/") && dep != imp && !strings.HasPrefix(dep, "internal/leaf/") {
+				t.Errorf("%s imports %s: a leaf knows only other leaves", name, dep)
 			}
 			for _, w := range walls {
 				if strings.HasPrefix(name, w.from) && strings.HasPrefix(dep, w.to) {

@@ -17,22 +17,25 @@ import (
 
 var rewrite = flag.Bool("rewrite", false, "write testdata/exported.txt anew")
 
+// publicPackages are the Go packages that the manual shows.
+var publicPackages = []string{
+	"admin/adminv1", "admin/adminv1/adminv1connect", "admin/backup", "admin/client", "admin/health", "istertest",
+}
+
 // Every exported name of a public package has to keep working once it is released, so a new one is a decision.
 func TestExportedNamesAreListed(t *testing.T) {
 	const golden = "testdata/exported.txt"
 	source := &sourceImporter{files: token.NewFileSet(), packages: map[string]*types.Package{}}
 	var names []string
 	for _, p := range list(t) {
-		if strings.Contains(p.ImportPath+"/", "/internal/") {
+		if !slices.Contains(publicPackages, strings.TrimPrefix(p.ImportPath, module)) {
 			continue
 		}
 		checked, err := source.Import(p.ImportPath)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if checked.Name() != "main" {
-			names = append(names, source.exported(checked)...)
-		}
+		names = append(names, source.exported(checked)...)
 	}
 	slices.Sort(names)
 	if *rewrite {

@@ -31,7 +31,7 @@ var notFromUsers = map[string]string{
 
 	"cmd/ister/practice.go":                  "the logs of brokers",
 	"admin/backup/":                          "objects of a backup",
-	"internal/feature/objectstore/":          "objects, and the files of the AWS tools",
+	"internal/objectstore/":                  "objects, and the files of the AWS tools",
 	"admin/cli/health.go":                    "its own JSON, on the way to YAML",
 	"admin/cli/output.go":                    "its own JSON, on the way to YAML",
 	"admin/cli/login.go":                     "opens the file for userinput.FirstLine, since it may be a terminal",
@@ -57,7 +57,7 @@ var notFromUsers = map[string]string{
 	"scenarios/internal/spotcheck/report.go": "a file of a run",
 	"scenarios/internal/byhand/":             "what commands printed",
 	"scenarios/internal/history/":            "files of a run",
-	"internal/feature/runfile/":              "files of a run",
+	"internal/runfile/":                      "files of a run",
 	"scenarios/internal/run/":                "files of a run and of the system",
 	"scenarios/internal/verb/":               "logs of a run",
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/ister-mq/ister/admin/backup"
-	"github.com/ister-mq/ister/internal/feature/perf"
+	"github.com/ister-mq/ister/admin/perf"
 )
 
 const (

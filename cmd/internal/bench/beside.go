@@ -18,7 +18,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"github.com/ister-mq/ister/internal/feature/perf"
+	"github.com/ister-mq/ister/admin/perf"
 	"github.com/ister-mq/ister/internal/leaf/sleep"
 )
 

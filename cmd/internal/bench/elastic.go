@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/ister-mq/ister/admin/adminv1"
+	"github.com/ister-mq/ister/admin/perf"
 	"github.com/ister-mq/ister/cmd/internal/rig"
-	"github.com/ister-mq/ister/internal/feature/perf"
 	"github.com/ister-mq/ister/internal/testkit/s3test"
 	"github.com/ister-mq/ister/setups"
 	"github.com/ister-mq/ister/setups/fault"

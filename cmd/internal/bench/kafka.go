@@ -17,8 +17,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"github.com/ister-mq/ister/admin/perf"
 	"github.com/ister-mq/ister/cmd/internal/rig"
-	"github.com/ister-mq/ister/internal/feature/perf"
 	"github.com/ister-mq/ister/internal/leaf/xslices"
 	"github.com/ister-mq/ister/setups/apachekafka"
 )

@@ -13,7 +13,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/ister-mq/ister/internal/feature/perf"
+	"github.com/ister-mq/ister/admin/perf"
 	"github.com/ister-mq/ister/internal/leaf/sleep"
 )
 

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/ister-mq/ister/internal/feature/perf"
+	"github.com/ister-mq/ister/admin/perf"
 )
 
 // sweepRates are offered one after another, in records a second.

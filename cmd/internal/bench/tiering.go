@@ -19,9 +19,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"github.com/ister-mq/ister/admin/perf"
 	"github.com/ister-mq/ister/cmd/internal/rig"
-	"github.com/ister-mq/ister/internal/feature/objectstore"
-	"github.com/ister-mq/ister/internal/feature/perf"
+	"github.com/ister-mq/ister/internal/objectstore"
 	"github.com/ister-mq/ister/internal/testkit/s3test"
 )
 

@@ -21,10 +21,10 @@ import (
 	"golang.org/x/sync/errgroup"
 	"golang.org/x/sys/unix"
 
+	"github.com/ister-mq/ister/admin/perf"
 	"github.com/ister-mq/ister/cmd/internal/rig"
-	"github.com/ister-mq/ister/internal/feature/objectstore"
-	"github.com/ister-mq/ister/internal/feature/perf"
 	"github.com/ister-mq/ister/internal/leaf/sleep"
+	"github.com/ister-mq/ister/internal/objectstore"
 )
 
 const (

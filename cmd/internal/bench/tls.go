@@ -8,8 +8,8 @@ import (
 	"os/exec"
 	"path/filepath"
 
+	"github.com/ister-mq/ister/admin/perf"
 	"github.com/ister-mq/ister/cmd/internal/rig"
-	"github.com/ister-mq/ister/internal/feature/perf"
 )
 
 // tlsFigures compares a cluster that speaks TLS on every port with one that does not, in turns.

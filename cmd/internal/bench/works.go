@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/ister-mq/ister/internal/feature/perf"
+	"github.com/ister-mq/ister/admin/perf"
 	"github.com/ister-mq/ister/internal/leaf/sleep"
 )
 

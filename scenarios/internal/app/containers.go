@@ -15,7 +15,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/ister-mq/ister/internal/feature/clientauth"
+	"github.com/ister-mq/ister/internal/clientauth"
 	"github.com/ister-mq/ister/scenarios/internal/children"
 )
 

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/ister-mq/ister/internal/feature/clientauth"
+	"github.com/ister-mq/ister/internal/clientauth"
 )
 
 const (

@@ -16,11 +16,11 @@ import (
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/client"
-	"github.com/ister-mq/ister/internal/feature/records"
-	"github.com/ister-mq/ister/internal/feature/schema"
+	"github.com/ister-mq/ister/admin/records"
 	"github.com/ister-mq/ister/internal/leaf/sleep"
 	"github.com/ister-mq/ister/internal/leaf/text"
 	"github.com/ister-mq/ister/internal/leaf/userinput"
+	"github.com/ister-mq/ister/internal/schema"
 )
 
 var schemaTypes = map[string]schema.Type{".avsc": schema.Avro, ".proto": schema.Protobuf, ".json": schema.JSON}

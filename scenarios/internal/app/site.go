@@ -9,7 +9,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/ister-mq/ister/internal/feature/clientauth"
+	"github.com/ister-mq/ister/internal/clientauth"
 	"github.com/ister-mq/ister/scenarios/internal/intercept"
 	"github.com/ister-mq/ister/setups"
 )

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/ister-mq/ister/internal/feature/records"
+	"github.com/ister-mq/ister/admin/records"
 	"github.com/ister-mq/ister/scenarios/internal/effect"
 )
 

@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"github.com/ister-mq/ister/admin/client"
-	"github.com/ister-mq/ister/internal/feature/clientauth"
+	"github.com/ister-mq/ister/internal/clientauth"
 	"github.com/ister-mq/ister/internal/leaf/platform"
 	"github.com/ister-mq/ister/internal/leaf/text"
 )

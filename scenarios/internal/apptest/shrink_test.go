@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/ister-mq/ister/internal/feature/runfile"
+	"github.com/ister-mq/ister/internal/runfile"
 )
 
 func TestMinimizeFindsTheFaultsThatFailTogether(t *testing.T) {

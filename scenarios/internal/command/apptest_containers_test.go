@@ -18,8 +18,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ister-mq/ister/internal/feature/runfile"
 	"github.com/ister-mq/ister/internal/leaf/sleep"
+	"github.com/ister-mq/ister/internal/runfile"
 )
 
 // asRunner, as the first argument, makes the test binary `ister test`.

@@ -14,7 +14,7 @@ import (
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/client"
-	"github.com/ister-mq/ister/internal/feature/runfile"
+	"github.com/ister-mq/ister/internal/runfile"
 	"github.com/ister-mq/ister/scenarios/internal/fakecluster"
 	"github.com/ister-mq/ister/setups"
 	"github.com/ister-mq/ister/setups/attach"

@@ -5,8 +5,8 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/ister-mq/ister/internal/feature/runfile"
 	"github.com/ister-mq/ister/internal/leaf/platform"
+	"github.com/ister-mq/ister/internal/runfile"
 )
 
 func TestACommandThatHasEndedExcusesNoLaterSignal(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/ister-mq/ister/internal/feature/runfile"
+	"github.com/ister-mq/ister/internal/runfile"
 	"github.com/ister-mq/ister/scenarios/internal/explore"
 	"github.com/ister-mq/ister/scenarios/internal/fakecluster"
 	"github.com/ister-mq/ister/setups"

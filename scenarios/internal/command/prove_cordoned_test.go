@@ -6,7 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/ister-mq/ister/internal/feature/runfile"
+	"github.com/ister-mq/ister/internal/runfile"
 )
 
 // With one of three brokers cordoned, as when a decommission is resumed, Kafka refuses topics with three replicas.

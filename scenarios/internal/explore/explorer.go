@@ -8,8 +8,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/ister-mq/ister/internal/feature/runfile"
 	"github.com/ister-mq/ister/internal/leaf/xslices"
+	"github.com/ister-mq/ister/internal/runfile"
 )
 
 // Host runs files and keeps what an exploration leaves. With Options.Parallel its Run and Discard are called

@@ -8,9 +8,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/ister-mq/ister/internal/feature/runfile"
 	"github.com/ister-mq/ister/internal/leaf/text"
 	"github.com/ister-mq/ister/internal/leaf/xslices"
+	"github.com/ister-mq/ister/internal/runfile"
 )
 
 // finding is a Finding with the plan of its file.

@@ -6,9 +6,9 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/ister-mq/ister/internal/feature/runfile"
 	"github.com/ister-mq/ister/internal/leaf/atomicfile"
 	"github.com/ister-mq/ister/internal/leaf/platform"
+	"github.com/ister-mq/ister/internal/runfile"
 	"github.com/ister-mq/ister/setups/process"
 )
 

@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/ister-mq/ister/internal/feature/clientauth"
+	"github.com/ister-mq/ister/internal/clientauth"
 )
 
 // Access is how a process reaches its endpoint. The zero value is plaintext on 127.0.0.1.

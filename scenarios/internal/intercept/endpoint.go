@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/ister-mq/ister/internal/feature/clientauth"
+	"github.com/ister-mq/ister/internal/clientauth"
 	"github.com/ister-mq/ister/internal/leaf/sleep"
 )
 

@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/ister-mq/ister/internal/feature/kafkalogin"
+	"github.com/ister-mq/ister/internal/kafkalogin"
 )
 
 // Config says which cluster a proxy stands in front of.

@@ -19,7 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/ister-mq/ister/internal/feature/kafkalogin"
+	"github.com/ister-mq/ister/internal/kafkalogin"
 	"github.com/ister-mq/ister/internal/leaf/certs"
 	"github.com/ister-mq/ister/internal/leaf/rawkafka"
 )

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/ister-mq/ister/internal/feature/runfile"
 	"github.com/ister-mq/ister/internal/leaf/text"
+	"github.com/ister-mq/ister/internal/runfile"
 )
 
 type junitSuites struct {

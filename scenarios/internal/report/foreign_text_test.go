@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/ister-mq/ister/internal/feature/runfile"
+	"github.com/ister-mq/ister/internal/runfile"
 )
 
 // The notes and errors of steps quote programs under test and brokers of any kind.

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/ister-mq/ister/internal/feature/runfile"
+	"github.com/ister-mq/ister/internal/runfile"
 )
 
 // grid is a suite as scenarios by setups. Those with failures come first, and then those with parts.

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/ister-mq/ister/internal/feature/runfile"
+	"github.com/ister-mq/ister/internal/runfile"
 )
 
 // cellOf is a cell whose runs are the recorded runs of broker-scaling in these directories.

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"sort"
 
-	"github.com/ister-mq/ister/internal/feature/runfile"
+	"github.com/ister-mq/ister/internal/runfile"
 	"github.com/ister-mq/ister/scenarios/internal/history"
 )
 

@@ -10,9 +10,9 @@ import (
 
 	"golang.org/x/term"
 
-	"github.com/ister-mq/ister/internal/feature/runfile"
 	"github.com/ister-mq/ister/internal/leaf/platform"
 	"github.com/ister-mq/ister/internal/leaf/sleep"
+	"github.com/ister-mq/ister/internal/runfile"
 )
 
 // The pace of drawing.

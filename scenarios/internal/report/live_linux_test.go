@@ -12,7 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/ister-mq/ister/internal/feature/runfile"
+	"github.com/ister-mq/ister/internal/runfile"
 )
 
 // terminal is a pseudo-terminal, and what has been written to it.

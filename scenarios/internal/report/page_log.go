@@ -8,7 +8,7 @@ import (
 	"sort"
 	"time"
 
-	"github.com/ister-mq/ister/internal/feature/runfile"
+	"github.com/ister-mq/ister/internal/runfile"
 )
 
 // The bounds of the brokers' logs in the page.

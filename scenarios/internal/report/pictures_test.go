@@ -20,7 +20,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/ister-mq/ister/internal/feature/runfile"
+	"github.com/ister-mq/ister/internal/runfile"
 	"github.com/ister-mq/ister/internal/testkit/chromium"
 )
 

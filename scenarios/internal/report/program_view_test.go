@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/ister-mq/ister/internal/feature/runfile"
+	"github.com/ister-mq/ister/internal/runfile"
 )
 
 func summaryOfProgram(violations ...runfile.Violation) string {

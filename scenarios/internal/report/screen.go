@@ -10,9 +10,9 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/ister-mq/ister/internal/feature/runfile"
 	"github.com/ister-mq/ister/internal/leaf/invocation"
 	"github.com/ister-mq/ister/internal/leaf/text"
+	"github.com/ister-mq/ister/internal/runfile"
 )
 
 // The bounds of the screen with which a run ends.

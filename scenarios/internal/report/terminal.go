@@ -9,9 +9,9 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"github.com/ister-mq/ister/internal/feature/runfile"
 	"github.com/ister-mq/ister/internal/leaf/invocation"
 	"github.com/ister-mq/ister/internal/leaf/text"
+	"github.com/ister-mq/ister/internal/runfile"
 )
 
 // Width is the widest line that is written on purpose, also where there is more room.

@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/ister-mq/ister/internal/feature/runfile"
 	"github.com/ister-mq/ister/internal/leaf/platform"
+	"github.com/ister-mq/ister/internal/runfile"
 	"github.com/ister-mq/ister/setups/process"
 )
 

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ister-mq/ister/internal/feature/runfile"
+	"github.com/ister-mq/ister/internal/runfile"
 	"github.com/ister-mq/ister/setups"
 	"github.com/ister-mq/ister/setups/process"
 )

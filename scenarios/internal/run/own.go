@@ -11,7 +11,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/ister-mq/ister/internal/feature/runfile"
+	"github.com/ister-mq/ister/internal/runfile"
 )
 
 // markName is the file by which a directory that a run made is told from every other one.

@@ -7,7 +7,7 @@ import (
 	"regexp"
 	"time"
 
-	"github.com/ister-mq/ister/internal/feature/runfile"
+	"github.com/ister-mq/ister/internal/runfile"
 	"github.com/ister-mq/ister/scenarios/internal/spec"
 )
 

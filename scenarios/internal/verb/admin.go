@@ -17,7 +17,7 @@ import (
 	"github.com/ister-mq/ister/admin/backup"
 	"github.com/ister-mq/ister/admin/cli"
 	"github.com/ister-mq/ister/admin/client"
-	"github.com/ister-mq/ister/internal/feature/ports"
+	"github.com/ister-mq/ister/admin/ports"
 	"github.com/ister-mq/ister/scenarios/internal/spec"
 	"github.com/ister-mq/ister/setups"
 )

@@ -10,8 +10,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/ister-mq/ister/internal/feature/runfile"
 	"github.com/ister-mq/ister/internal/leaf/xslices"
+	"github.com/ister-mq/ister/internal/runfile"
 	"github.com/ister-mq/ister/scenarios/internal/app"
 	"github.com/ister-mq/ister/scenarios/internal/intercept"
 	"github.com/ister-mq/ister/scenarios/internal/spec"

@@ -4,7 +4,7 @@ import (
 	"sync"
 
 	"github.com/ister-mq/ister/broker/internal/registry"
-	"github.com/ister-mq/ister/internal/feature/schema"
+	"github.com/ister-mq/ister/internal/schema"
 )
 
 const (

@@ -11,7 +11,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/gateway"
 	"github.com/ister-mq/ister/broker/internal/registry"
 	"github.com/ister-mq/ister/broker/internal/registry/coordinator"
-	"github.com/ister-mq/ister/internal/feature/schema"
+	"github.com/ister-mq/ister/internal/schema"
 )
 
 // route is a method and a path, in which * stands for an argument.

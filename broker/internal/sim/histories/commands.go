@@ -15,7 +15,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/ister-mq/ister/admin/cli"
-	"github.com/ister-mq/ister/internal/feature/ports"
+	"github.com/ister-mq/ister/admin/ports"
 	"github.com/ister-mq/ister/internal/leaf/advice"
 	"github.com/ister-mq/ister/internal/leaf/xslices"
 )

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/ister-mq/ister/admin/backup"
-	"github.com/ister-mq/ister/internal/feature/objectstore"
+	"github.com/ister-mq/ister/internal/objectstore"
 )
 
 // Store is a remote store on a stage.

@@ -12,8 +12,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/ister-mq/ister/internal/feature/objectstore"
 	"github.com/ister-mq/ister/internal/leaf/sleep"
+	"github.com/ister-mq/ister/internal/objectstore"
 )
 
 const (

@@ -15,11 +15,11 @@ import (
 
 	"github.com/ister-mq/ister/admin/cli"
 	"github.com/ister-mq/ister/admin/client"
+	"github.com/ister-mq/ister/admin/ports"
 	"github.com/ister-mq/ister/broker/internal/controlplane"
 	"github.com/ister-mq/ister/broker/internal/node"
 	"github.com/ister-mq/ister/broker/internal/quorum"
 	"github.com/ister-mq/ister/broker/internal/sim/simnet"
-	"github.com/ister-mq/ister/internal/feature/ports"
 	"github.com/ister-mq/ister/internal/testkit/testwait"
 )
 

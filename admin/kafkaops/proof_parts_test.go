@@ -18,9 +18,9 @@ import (
 
 	"github.com/ister-mq/ister/admin/client"
 	"github.com/ister-mq/ister/broker/planner"
-	"github.com/ister-mq/ister/internal/feature/runfile"
 	"github.com/ister-mq/ister/internal/leaf/platform"
 	"github.com/ister-mq/ister/internal/leaf/sleep"
+	"github.com/ister-mq/ister/internal/runfile"
 )
 
 // provenOperation is one operation whose calls all have a proof. Records are lost at one moment, or never.

@@ -13,7 +13,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/ister-mq/ister/internal/feature/clientauth"
+	"github.com/ister-mq/ister/internal/clientauth"
 	"github.com/ister-mq/ister/setups"
 	"github.com/ister-mq/ister/setups/fault"
 	"github.com/ister-mq/ister/setups/process"

@@ -16,7 +16,7 @@ func TestEveryKeyOfKafkasAdminClientWorksOrIsListed(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	manual, err := os.ReadFile("../../../docs/operate/kafka-login.md")
+	manual, err := os.ReadFile("../../docs/operate/kafka-login.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -3,7 +3,7 @@ package kafkaops
 import (
 	"time"
 
-	"github.com/ister-mq/ister/internal/feature/runfile"
+	"github.com/ister-mq/ister/internal/runfile"
 )
 
 const (

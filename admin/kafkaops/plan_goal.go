@@ -5,9 +5,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/ister-mq/ister/internal/feature/runfile"
 	"github.com/ister-mq/ister/internal/leaf/text"
 	"github.com/ister-mq/ister/internal/leaf/xslices"
+	"github.com/ister-mq/ister/internal/runfile"
 )
 
 // Kind says what an operation is for.

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/ister-mq/ister/internal/feature/clientauth"
+	"github.com/ister-mq/ister/internal/clientauth"
 )
 
 // refusalsMax bounds the distinct reasons that are reported.

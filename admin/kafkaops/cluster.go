@@ -10,7 +10,7 @@ import (
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/client"
 	"github.com/ister-mq/ister/broker/planner"
-	"github.com/ister-mq/ister/internal/feature/kafkalogin"
+	"github.com/ister-mq/ister/internal/kafkalogin"
 	"github.com/ister-mq/ister/internal/leaf/xslices"
 )
 

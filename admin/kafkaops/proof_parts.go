@@ -4,9 +4,9 @@ import (
 	"context"
 	"slices"
 
-	"github.com/ister-mq/ister/internal/feature/runfile"
 	"github.com/ister-mq/ister/internal/leaf/platform"
 	"github.com/ister-mq/ister/internal/leaf/sleep"
+	"github.com/ister-mq/ister/internal/runfile"
 )
 
 // An operation may take several calls, and each has a proof of its own. They are the parts of the operation's proof:

@@ -16,8 +16,8 @@ import (
 
 	"github.com/ister-mq/ister/admin/client"
 	"github.com/ister-mq/ister/broker/planner"
-	"github.com/ister-mq/ister/internal/feature/runfile"
 	"github.com/ister-mq/ister/internal/leaf/xslices"
+	"github.com/ister-mq/ister/internal/runfile"
 )
 
 // A history is a generated cluster, and a few calls on it while generated things happen. The model fails the test at

@@ -17,7 +17,7 @@ import (
 
 	"github.com/ister-mq/ister/admin/client"
 	"github.com/ister-mq/ister/broker/planner"
-	"github.com/ister-mq/ister/internal/feature/runfile"
+	"github.com/ister-mq/ister/internal/runfile"
 )
 
 var (

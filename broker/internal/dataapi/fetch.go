@@ -44,8 +44,6 @@ type Reader struct {
 	// Cursors has the partitions in which it has lately asked for old records.
 	Cursors   map[model.Partition]*Cursor
 	Responses uint64
-	// Empty counts the responses in a row that had no records, for lack of a turn.
-	Empty int
 }
 
 // Cursor is one partition in which a Reader is behind.

@@ -63,26 +63,19 @@ type oldReads struct {
 	isProlonged, isOverdue bool
 }
 
-// The CLI of every release takes a few empty responses for the end of a log. So while it waits for its turn, it gets
-// one only after turnWait, and at most emptyMax in a row. A caller without a long poll gets none.
-const cliClientID, turnWait, emptyMax = "ister-cli", 5 * time.Second, 2
+// turnWait is how long a fetch without a long poll waits for its turn. It then gets one batch without a turn.
+const turnWait = 5 * time.Second
 
-// prolong is how much longer a fetch waits whose time is up.
+// prolong is how much longer a fetch waits whose time is up. A long poll never does: kafka-go hangs up once its wait is
+// over, and would lose its place in the queue.
 func (f *fetched) prolong(request *dataapi.FetchRequest, waited time.Duration) time.Duration {
 	b := &f.backlog
-	if b.wait == 0 || b.isOverdue || f.hasRecords() {
+	if request.MaxWait > 0 || b.wait == 0 || b.isOverdue || f.hasRecords() {
 		return 0
-	}
-	if request.MaxWait > 0 && request.Client.ID != cliClientID {
-		return 0 // kafka-go hangs up once its wait is over, and would lose its place in the queue.
 	}
 	b.isProlonged = true
-	switch {
-	case waited < turnWait:
+	if waited < turnWait {
 		return turnWait - waited
-	case request.MaxWait > 0 && request.Reader.Empty < emptyMax:
-		request.Reader.Empty++
-		return 0
 	}
 	b.isOverdue = true
 	return storeWaitMax // The batch may be in the remote store.
@@ -200,7 +193,6 @@ func (a *pacer) endFetch(request *dataapi.FetchRequest, out *fetched, total int)
 		a.locked(func(b *bandwidth.Budget, _ time.Time) { b.Sent(bandwidth.Background, old) })
 	}
 	if total > 0 {
-		r.Empty = 0
 		a.noteSent(total - old)
 		a.users.noteRead(request.Client, total)
 	}

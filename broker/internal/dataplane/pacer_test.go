@@ -147,30 +147,20 @@ func TestOldPartitionsKeepTheBoundsOfAFetch(t *testing.T) {
 	}
 }
 
-// `ister consume` takes two empty responses within 5 s for the end of a log, and a backup three in a row.
-func TestReaderThatWaitsForItsTurnDoesNotSeemToBeAtTheEnd(t *testing.T) {
+// A long poll ends on time, with records or without. A fetch without one never returns empty for lack of a turn.
+func TestReaderThatWaitsForItsTurn(t *testing.T) {
 	for _, maxWait := range []time.Duration{100 * time.Millisecond, time.Second, 10 * time.Second, 0} {
 		withOldRecords(t, func(t *testing.T, c *cluster, leader *Plane, ids []model.Partition) {
 			repeat(t, 200*time.Millisecond, func() { c.writeWeakly(ids[2], 1) })
 			repeat(t, tickInterval, func() { leader.pacer.endTurn(new(bandwidth.Flow), pacedCapacity) })
 			c.pass(20 * time.Second)
-			r, empty := newReplayer(ids[0]), 0
+			r := newReplayer(ids[0])
 			r.request.MaxWait = maxWait
-			asked := time.Now()
-			r.fetch(t, leader)
-			if maxWait > 0 && time.Since(asked) > maxWait {
-				t.Errorf("another client asked to wait for %v, and waited for %v", maxWait, time.Since(asked))
-			}
-			r.request.Client.ID = "ister-cli"
 			for range 6 {
 				began := time.Now()
-				if r.fetch(t, leader) > 0 {
-					empty = 0
-					continue
-				}
-				empty++
-				if empty == 3 || maxWait == 0 || time.Since(began) < 5*time.Second {
-					t.Fatalf("with a wait of %v, empty response %d came after %v", maxWait, empty, time.Since(began))
+				got := r.fetch(t, leader)
+				if maxWait > 0 && time.Since(began) > maxWait || maxWait == 0 && got == 0 {
+					t.Fatalf("with a wait of %v, %d bytes came after %v", maxWait, got, time.Since(began))
 				}
 			}
 			began := time.Now()

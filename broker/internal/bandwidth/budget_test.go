@@ -33,8 +33,12 @@ func TestCapacityIsLearnedWhereItIsFilledAndRemembered(t *testing.T) {
 		t.Errorf("nothing has filled a link: %+v", b.budget.Load())
 	}
 	s.measure(w)
-	w.run(2 * time.Minute)
+	w.run(10 * time.Second)
 	if share, _ := b.budget.Load().Share(); share < 0.55 || share > 0.75 || b.budget.Load().Received.Capacity != 0 {
+		t.Errorf("after a replay: %+v", b.budget.Load())
+	}
+	w.run(2 * time.Minute)
+	if _, isKnown := b.budget.Load().Share(); isKnown || b.budget.sent.capacity.known() == 0 {
 		t.Errorf("long after a replay: %+v", b.budget.Load())
 	}
 	b.out.rate *= 100

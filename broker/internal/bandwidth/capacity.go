@@ -15,6 +15,9 @@ const (
 	agreePart      = 0.15
 	// refutedAfter is how long more than a learned capacity has to be carried, until that is unknown again.
 	refutedAfter = 3 * time.Second
+	// A learned capacity is reported for reportedFor after its latest sighting, so that a bad moment is not remembered.
+	// As the starting point of background work, which corrects it, it serves for learnedKept.
+	reportedFor, learnedKept = 45 * time.Second, 10 * time.Minute
 	// loadTicks is over how many ticks the load of clients is averaged: about five seconds.
 	loadTicks = 50
 )
@@ -30,6 +33,7 @@ type capacity struct {
 	sightings   int
 	sightedAt   time.Time
 	exceededFor time.Duration
+	learnedAge  time.Duration
 }
 
 func (c *capacity) known() float64 { return cmp.Or(c.declared, c.learned) }
@@ -47,6 +51,7 @@ func (c *capacity) sight(now time.Time, rate float64) {
 	c.sighted += (rate - c.sighted) / float64(c.sightings)
 	if c.sightings == sightingsMin {
 		c.learned = c.sighted
+		c.learnedAge = 0
 	}
 }
 
@@ -66,20 +71,36 @@ func (c *capacity) tick(took time.Duration, m *meter, isEmpty bool) {
 	if m.carried() <= (1+agreePart)*c.learned {
 		c.exceededFor = 0
 	}
-	if c.exceededFor >= refutedAfter {
+	c.learnedAge += took
+	if c.exceededFor >= refutedAfter || c.learnedAge > learnedKept {
 		c.learned = 0
 	}
 }
 
-func (c *capacity) use() Use { return Use{Clients: int64(c.clients), Capacity: int64(c.known())} }
+func (c *capacity) use() Use {
+	u := Use{Clients: int64(c.clients), Capacity: int64(c.declared)}
+	isRecent := c.learned > 0 && c.learnedAge <= reportedFor
+	// A queue stands somewhat below the rate of a link, so a small difference does not refute the operator.
+	isBelowDeclared := c.learned < (1-2*agreePart)*c.declared
+	if isRecent && (c.declared == 0 || isBelowDeclared) {
+		u.Capacity = int64(c.learned)
+	}
+	return u
+}
 
 // Use is one direction of a Load, in bytes a second.
 type Use struct {
 	// Clients counts in-sync replication too, and no background work.
 	Clients int64 `json:"clients,omitempty"`
-	// Capacity is 0 while it is unknown.
+	// Capacity is declared, or was lately carried at a standing queue. Otherwise it is 0.
 	Capacity int64 `json:"capacity,omitempty"`
+	// Estimate is the capacity by which package clientload judges the link, or 0. It may be too low, so it is no reason
+	// to hold a move back.
+	Estimate int64 `json:"estimate,omitempty"`
 }
+
+// Likely is the best guess of the capacity, or 0.
+func (u Use) Likely() int64 { return cmp.Or(u.Estimate, u.Capacity) }
 
 // Spare is what background work can count on.
 func (u Use) Spare() int64 {
@@ -95,8 +116,8 @@ type Load struct {
 // Share is the clients' part of the capacity, in the fuller of the directions whose capacity is known.
 func (l Load) Share() (share float64, isKnown bool) {
 	for _, u := range [...]Use{l.Sent, l.Received} {
-		if u.Capacity > 0 {
-			share = max(share, float64(u.Clients)/float64(u.Capacity))
+		if u.Likely() > 0 {
+			share = max(share, float64(u.Clients)/float64(u.Likely()))
 			isKnown = true
 		}
 	}

@@ -29,6 +29,7 @@ type meter struct {
 	closed [meterTicks]meterTick
 	next   int
 	rates  [ranks]float64
+	total  Total // of the closed ticks
 }
 
 type meterTick struct {
@@ -37,6 +38,7 @@ type meterTick struct {
 }
 
 func (m *meter) tick(took time.Duration) {
+	m.total = m.sum()
 	m.open.took = took
 	m.closed[m.next] = m.open
 	m.next = (m.next + 1) % meterTicks
@@ -59,3 +61,21 @@ func (m *meter) carried() float64 { return m.load() + m.rates[Exempt] + m.rates[
 // hasBackground reports work beside that of clients. Less than a turn in a second, such as the uploads of quiet
 // partitions, causes no delay and may never end.
 func (m *meter) hasBackground() bool { return m.rates[Exempt]+m.rates[Background] > TurnMin }
+
+// Total is the bytes of one direction since the start.
+type Total struct {
+	// Clients are the part of All that is the load of clients.
+	Clients, All float64
+}
+
+func (m *meter) sum() Total {
+	t := m.total
+	t.Clients += m.open.bytes[Client] + m.open.bytes[Upload]
+	for _, bytes := range m.open.bytes {
+		t.All += bytes
+	}
+	return t
+}
+
+// Totals include the bytes since the latest tick.
+func (b *Budget) Totals() (sent, received Total) { return b.sent.sum(), b.received.sum() }

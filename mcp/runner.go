@@ -33,7 +33,7 @@ type runCheck struct {
 	Observed string `json:"observed"`
 	Detail   string `json:"detail,omitempty"`
 	Status   string `json:"status" doc:"pass, fail, not evaluated or skipped"`
-	Evidence string `json:"evidence,omitempty" doc:"file in the run's directory"`
+	Evidence string `json:"evidence,omitempty" doc:"file in the run's directory, for a check that did not pass"`
 }
 
 type runStep struct {
@@ -50,6 +50,9 @@ type runStep struct {
 }
 
 func checkOf(c runfile.Check) runCheck {
+	if c.Status == runfile.CheckPass {
+		c.Evidence = ""
+	}
 	return runCheck{c.Aspect, c.ID, c.Title, c.Guard, c.Op, c.Expected, c.Observed, c.Detail, string(c.Status), c.Evidence}
 }
 

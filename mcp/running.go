@@ -454,6 +454,9 @@ func reportScenario(_ context.Context, s *Server, in input) (*answer, error) {
 		out.Change = &change
 	}
 	a := &answer{body: out, summary: fmt.Sprintf("%s: %s; %d criteria passed, %d did not, %d guards unmet", r.Scenario, strings.ToUpper(string(r.Verdict)), out.Passed, out.Failed, out.Unmet)}
+	for _, f := range r.Figures() {
+		a.summary += "; " + abridge(fmt.Sprintf("%s: %s %s", f.Aspect, f.Label, f.Observed))
+	}
 	if r.LongestGap != nil {
 		a.summary += "; " + gapWords(r.LongestGap)
 	}

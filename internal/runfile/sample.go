@@ -3,7 +3,7 @@ package runfile
 // Sample is what a look at the cluster and its clients showed. What could not be
 // read is nil, never 0, and Unread says why.
 type Sample struct {
-	Brokers         []BrokerSample `json:"brokers"` // the active ones, by name
+	Brokers         []BrokerSample `json:"brokers"` // every member, by name
 	Moves           *int64         `json:"moves"`   // under way
 	Voters          *int64         `json:"voters"`
 	UnderReplicated *int64         `json:"under_replicated"` // partitions
@@ -24,4 +24,6 @@ type BrokerSample struct {
 	Leaders  int64  `json:"leaders"`
 	Replicas int64  `json:"replicas"`
 	Fenced   bool   `json:"fenced,omitempty"` // not alive, as the controller has it
+	// State is what keeps it from being active, such as joining or draining.
+	State string `json:"state,omitempty"`
 }

@@ -139,6 +139,9 @@ func TestAspectAloneRunsWhatItNeedsAndJudgesOnlyItself(t *testing.T) {
 	for _, s := range r.Steps {
 		stages[s.Stage] = true
 	}
+	if !strings.Contains(r.Title, "drained") || strings.Contains(r.Title, "topic") {
+		t.Errorf("the title claims what was not judged: %s", r.Title)
+	}
 	if !stages["scale-up"] || !stages["scale-down"] || stages["reliable-topic-move"] || !stages["on_failure"] {
 		t.Errorf("stages %v", stages)
 	}

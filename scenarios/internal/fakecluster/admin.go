@@ -139,7 +139,16 @@ func (a *api) ListBrokers(context.Context, *adminv1.ListBrokersRequest) (*adminv
 	out := &adminv1.ListBrokersResponse{}
 	for _, n := range a.c.nodes {
 		if n.id != 0 && !a.c.tombstones[n.id] {
-			out.Brokers = append(out.Brokers, &adminv1.Broker{BrokerId: n.id, Incarnation: n.Name, State: n.state, Fenced: !n.Running, Controller: n.id == a.c.controller})
+			b := &adminv1.Broker{BrokerId: n.id, Incarnation: n.Name, State: n.state, Fenced: !n.Running, Controller: n.id == a.c.controller}
+			for _, t := range a.c.topics {
+				if t.leader == n.id {
+					b.Leaders++
+				}
+				if slices.Contains(t.replicas, n.id) {
+					b.Replicas++
+				}
+			}
+			out.Brokers = append(out.Brokers, b)
 		}
 	}
 	return out, nil

@@ -151,15 +151,13 @@ func overTime(r *runfile.Run, samples []runfile.Event, marks []mark) (leaders, r
 	if len(samples) == 0 {
 		return "", "", ""
 	}
-	every := (len(samples) + samplesDrawn - 1) / samplesDrawn
 	seen := map[string]bool{}
-	var drawn []runfile.Event
-	for i := 0; i < len(samples); i += every {
-		drawn = append(drawn, samples[i])
-		for _, b := range samples[i].Sample.Brokers {
+	for _, e := range samples {
+		for _, b := range e.Sample.Brokers {
 			seen[b.Name] = true
 		}
 	}
+	drawn := changesOf(samples)
 	names := slices.Collect(maps.Keys(seen))
 	slices.SortFunc(names, byName)
 	seconds := func(e runfile.Event) float64 { return float64(e.MS-r.PreparedMS) / 1000 }
@@ -203,6 +201,21 @@ func overTime(r *runfile.Run, samples []runfile.Event, marks []mark) (leaders, r
 	p.series = []series{{name: "moves under way", class: "s1", points: inFlight, steps: true, area: true}, {name: "under-replicated partitions", class: "s3", points: under, steps: true}}
 	return leaders, replicas, p.render()
 }
+
+// changesOf keeps the samples that differ from the one before, and the last. Only too many of those are thinned out.
+func changesOf(samples []runfile.Event) (kept []runfile.Event) {
+	changes := slices.CompactFunc(slices.Clone(samples), func(a, b runfile.Event) bool {
+		x, y := a.Sample, b.Sample
+		sameBrokers := (x.Brokers == nil) == (y.Brokers == nil) && slices.Equal(x.Brokers, y.Brokers)
+		return sameBrokers && sameCount(x.Moves, y.Moves) && sameCount(x.UnderReplicated, y.UnderReplicated)
+	})
+	for part := range slices.Chunk(changes, (len(changes)+samplesDrawn-1)/samplesDrawn) {
+		kept = append(kept, part[0])
+	}
+	return append(kept, samples[len(samples)-1])
+}
+
+func sameCount(a, b *int64) bool { return a == b || a != nil && b != nil && *a == *b }
 
 func orNaN(n *int64) float64 {
 	if n == nil {

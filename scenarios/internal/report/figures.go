@@ -1,6 +1,7 @@
 package report
 
 import (
+	"regexp"
 	"slices"
 	"strings"
 
@@ -46,38 +47,39 @@ func violationsHeadline(kinds []runfile.ViolationCount) string {
 	return line
 }
 
-// balanceTiles are the coefficients of variation that a run has judged: the last of each aspect.
-func balanceTiles(r *runfile.Run) (tiles []tile) {
-	for _, aspect := range aspectsOf(r) {
-		for _, c := range slices.Backward(r.Criteria) {
-			if c.Aspect == aspect && isCV(c) && c.Status != runfile.NotEvaluated {
-				note := aspect + ", want " + c.Op + " " + c.Expected
-				if own := ownTopics(r, c); own != "" {
-					note += "; " + own
-				}
-				tiles = append(tiles, tile{"CV of leaders", c.Observed, note, classOf(c.Status == runfile.CheckPass)})
-				break
-			}
+// figureTiles are the figures of a run, each with its aspect and its bound.
+func figureTiles(r *runfile.Run) (tiles []tile) {
+	for _, f := range r.Figures() {
+		note := f.Aspect + ", want " + f.Op + " " + f.Expected
+		if counts := leaderCounts(r, f.Check); counts != "" {
+			note += "; of " + counts
 		}
+		tiles = append(tiles, tile{f.Label, f.Observed, note, classOf(f.Status == runfile.CheckPass)})
 	}
 	return tiles
 }
 
-func isCV(c runfile.Check) bool {
-	return strings.HasSuffix(c.Metric, ".cv") || strings.HasSuffix(c.Metric, ".leaders_cv")
-}
+var brokerInVector = regexp.MustCompile(`[^,]* `)
 
-// ownTopics says, for a check on the CV, how many partitions each broker leads without the internal ones, or is "".
-func ownTopics(r *runfile.Run, c runfile.Check) string {
+// leaderCounts says, for a check on the CV, the counts that give it, and how many partitions each broker leads without
+// the internal ones. For any other check it is "".
+func leaderCounts(r *runfile.Run, c runfile.Check) string {
 	id, readsCV := strings.CutSuffix(c.Metric, ".cv")
 	if !readsCV {
 		return ""
 	}
 	for _, s := range slices.Backward(r.Steps) {
 		name, _, _ := strings.Cut(s.ID, "#")
-		if vector, has := s.Outputs["own_vector"].(string); has && name == id && s.StartMS <= c.AtMS {
-			return "own topics: " + oneLine(vector)
+		all, hasCounts := s.Outputs["vector"].(string)
+		if !hasCounts || name != id || s.StartMS > c.AtMS {
+			continue
 		}
+		own, _ := s.Outputs["own_vector"].(string)
+		if own == "" || own == all {
+			return oneLine(all)
+		}
+		counts := strings.ReplaceAll(brokerInVector.ReplaceAllString(all, ""), ",", ", ")
+		return oneLine(counts + "; own topics: " + own)
 	}
 	return ""
 }

@@ -165,8 +165,8 @@ func Markdown(r *runfile.Run) string {
 	for _, headline := range append(headlines(r), r.Notes...) {
 		fmt.Fprintf(&b, "**%s**\n\n", text.Markdown(headline))
 	}
-	for _, cv := range balanceTiles(r) {
-		fmt.Fprintf(&b, "%s: **%s** (%s)\n\n", cv.Label, text.Markdown(cv.Value), text.Markdown(cv.Note))
+	for _, f := range figureTiles(r) {
+		fmt.Fprintf(&b, "%s: **%s** (%s)\n\n", f.Label, text.Markdown(f.Value), text.Markdown(f.Note))
 	}
 	if gap := gapLine(r); gap != "" {
 		b.WriteString(text.Markdown(gap) + "\n\n")

@@ -65,7 +65,7 @@ func TestEveryReportHasTheLongestGapAndTheOwnTopics(t *testing.T) {
 	t.Parallel()
 	r := &runfile.Run{
 		Verdict: runfile.Pass, LongestGap: &runfile.Gap{MS: 4000, Partition: "orders/3", Open: true},
-		Steps:    []runfile.Step{{ID: "even", Outputs: map[string]any{"own_vector": "b1 3, b2 3"}}},
+		Steps:    []runfile.Step{{ID: "even", Outputs: map[string]any{"vector": "b1 9, b2 10", "own_vector": "b1 3, b2 3"}}},
 		Criteria: []runfile.Check{{Aspect: "up", Metric: "even.cv", Status: runfile.CheckPass}},
 	}
 	var screen, listing strings.Builder
@@ -77,7 +77,7 @@ func TestEveryReportHasTheLongestGapAndTheOwnTopics(t *testing.T) {
 		}
 	}
 	for _, shown := range []string{screen.String(), Markdown(r), strings.Join(PartResult(r, "up").Figures, " ")} {
-		if !strings.Contains(shown, "own topics: b1 3, b2 3") {
+		if !strings.Contains(shown, "9, 10; own topics: b1 3, b2 3") {
 			t.Errorf("no own topics in:\n%s", shown)
 		}
 	}

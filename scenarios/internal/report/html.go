@@ -212,10 +212,10 @@ func whyUnsampled(samples []runfile.Event) string {
 
 // inspect fills in the timeline, and what the page shows of each moment.
 func (p *page) inspect(h *history.History, loads []*verdict.Waits, samples []runfile.Event, dir fs.FS) {
-	p.Moments = momentsOf(p.Run, h, p.account)
 	gaps, leaders := gapsOf(h, loads), leadershipOf(p.Run, h, samples)
+	p.Moments = momentsOf(p.Run, h, p.account, gaps)
 	for _, m := range p.Moments.All() {
-		m.Gap, m.Leaders = longestGap(gaps, m.effects()), leaders.at(m)
+		m.Leaders = leaders.at(m)
 	}
 	p.First = p.Moments.first()
 	p.Chart = timelineOf(h, p.account, p.Moments, gaps, leaders)
@@ -263,7 +263,7 @@ func tiles(r *runfile.Run, h *history.History, p *page) []tile {
 	for _, program := range p.Programs {
 		all = append(all, programTiles(program)...)
 	}
-	all = slices.Insert(all, 1, balanceTiles(r)...)
+	all = slices.Insert(all, 1, figureTiles(r)...)
 	if longest := p.Moments.Whole.Gap; longest != nil {
 		all = append(all, tile{"longest produce gap", longest.Length(), "at " + longest.At(), ""})
 	}

@@ -141,13 +141,15 @@ func (s timedSample) broker(name string) *runfile.BrokerSample {
 	return nil
 }
 
-// leadersOf is how many partitions a broker led, for people; "" if it was not active.
+// leadersOf is how many partitions a broker led, for people; "" if it was no member.
 func (s timedSample) leadersOf(name string) string {
 	switch b := s.broker(name); {
 	case b == nil:
 		return ""
 	case b.Fenced:
 		return fmt.Sprint(b.Leaders, " fenced")
+	case b.State != "":
+		return fmt.Sprint(b.Leaders, " ", oneLine(b.State))
 	default:
 		return fmt.Sprint(b.Leaders)
 	}
@@ -156,7 +158,7 @@ func (s timedSample) leadersOf(name string) string {
 // stretches has for each broker the periods in which its number of leaders stayed the same. It leaves out samples
 // until they are few enough.
 func (l *leadership) stretches(end int64) [][]timelineBar {
-	for every := 1 + len(l.samples)/stretchesMax; ; every *= 2 {
+	for every := 1; ; every *= 2 {
 		var rows [][]timelineBar
 		total := 0
 		for _, name := range l.brokers {
@@ -170,7 +172,7 @@ func (l *leadership) stretches(end int64) [][]timelineBar {
 }
 
 func (l *leadership) stretchesOf(name string, every int, end int64) (row []timelineBar) {
-	isActive := false
+	isMember := false
 	for i := 0; i < len(l.samples) && l.samples[i].ms < end; i += every {
 		s := l.samples[i]
 		next := timelineBar{period: period{s.ms, end}, Label: s.leadersOf(name)}
@@ -179,10 +181,10 @@ func (l *leadership) stretchesOf(name string, every int, end int64) (row []timel
 		}
 		b := s.broker(name)
 		if s.Brokers != nil {
-			isActive = b != nil
+			isMember = b != nil
 		}
 		switch {
-		case !isActive:
+		case !isMember:
 			continue
 		case b == nil:
 			next.Label, next.Class = "not read", "unread"

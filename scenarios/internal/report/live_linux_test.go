@@ -112,7 +112,7 @@ func TestLiveGivesTheTerminalBack(t *testing.T) {
 		t.Errorf("the screen was taken and given back: %d, %d times", strings.Count(text, enterScreen), strings.Count(text, leaveScreen))
 	}
 	_, after, _ := strings.Cut(text, leaveScreen)
-	for _, want := range []string{"coefficient of variation of leaders", "0..199", "PASS\x1b[0m  broker-scaling: 38 of 38 criteria"} {
+	for _, want := range []string{"CV of leaders", "0..199", "PASS\x1b[0m  broker-scaling: 38 of 38 criteria"} {
 		if !strings.Contains(after, want) {
 			t.Errorf("%q is not on the screen that is left behind", want)
 		}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
+	"math"
 	"regexp"
 	"slices"
 	"strings"
@@ -109,7 +110,7 @@ type moments struct {
 	byID    map[string][]*moment // of steps, by their beginning
 }
 
-func momentsOf(r *runfile.Run, h *history.History, a *account) *moments {
+func momentsOf(r *runfile.Run, h *history.History, a *account, gaps []gapBlock) *moments {
 	all := &moments{run: r, anchors: map[string]bool{}, byID: map[string][]*moment{}}
 	end := h.End() / 1e6
 	for _, s := range r.Steps {
@@ -123,6 +124,9 @@ func momentsOf(r *runfile.Run, h *history.History, a *account) *moments {
 	all.addIncidents(a.Timeline)
 	for i, v := range a.Violations {
 		all.addViolation(i+1, v)
+	}
+	for _, m := range all.All() {
+		m.Gap = longestGap(gaps, m.effects())
 	}
 	for _, f := range r.Failures[:min(len(r.Failures), failuresMax)] {
 		if m := all.OfFailure(f); m != nil {
@@ -304,15 +308,38 @@ func (all *moments) OfCheck(c runfile.Check) *moment {
 		}
 		// A step such as load.during only measures what happened during another.
 		if measured, ok := m.Step.Inputs["step"].(string); ok {
-			return cmp.Or(all.stepAt(measured, m.From), m)
+			return all.ofGap(c, m, cmp.Or(all.stepAt(measured, m.From), m))
 		}
 		countsViolations := strings.HasSuffix(m.Step.Use, ".verify") && !strings.Contains(c.Metric, "_ms")
 		if countsViolations && c.Status == runfile.CheckFail && len(all.Violations) > 0 {
 			return all.Violations[0]
 		}
-		return m
+		return all.ofGap(c, m, m)
 	}
 	return nil
+}
+
+// ofGap is the moment that shows the produce gap which a check has read from a step. That is the fault in which it
+// lay, or else the first step. It is otherwise for a check on something else.
+func (all *moments) ofGap(c runfile.Check, reading, otherwise *moment) *moment {
+	const output, roundedToMS = "produce_gap_ms", 0.1
+	ms, hasGap := reading.Step.Outputs[output].(float64)
+	showsIt := func(m *moment) bool { return m.Gap != nil && math.Abs(m.Gap.ms-ms) <= roundedToMS }
+	if !hasGap || !strings.Contains(c.Metric, output) || otherwise.IsFault && showsIt(otherwise) {
+		return otherwise
+	}
+	// The effects of one fault may reach into the next, so the last one that began in time is the cause.
+	var fault, step *moment
+	for _, m := range slices.Concat(all.Steps, all.Incidents) {
+		if !showsIt(m) {
+			continue
+		}
+		step = cmp.Or(step, m)
+		if m.IsFault && (fault == nil || m.From <= m.Gap.From) {
+			fault = m
+		}
+	}
+	return cmp.Or(fault, step, otherwise)
 }
 
 // OfFailure is the moment of a failure's check or step, or nil.

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"testing/fstest"
@@ -211,5 +212,37 @@ func TestNoTextOfARunBecomesMarkup(t *testing.T) {
 	e.dir["brokers/b3/log"] = &fstest.MapFile{Data: []byte(hostile)}
 	if tags := parts(t, e.page(t)); tags["img"] > 0 || tags["style"] != 1 {
 		t.Errorf("%v", tags)
+	}
+}
+
+// A check on the whole load is read by a step long after its gap, and other faults have shorter ones.
+func TestAFailedGapLinksToTheFaultInWhichItLay(t *testing.T) {
+	e := outageRun()
+	look := &e.run.Steps[5]
+	look.Use, look.Inputs, look.Outputs = "load.verify", nil, map[string]any{"produce_gap_ms": 3000.0}
+	if got := momentIn(e.page(t), "step-kill"); !strings.Contains(got, `class="moment first"`) {
+		t.Errorf("the page does not open on the kill: %s", got)
+	}
+}
+
+func TestAChangeThatOneSampleHasSeenIsDrawn(t *testing.T) {
+	for seed := range uint64(20) {
+		draw := rand.New(rand.NewPCG(seed, 0))
+		samples := make([]runfile.Event, 10*samplesDrawn+draw.IntN(1000))
+		brief := draw.IntN(len(samples))
+		for i := range samples {
+			brokers := []runfile.BrokerSample{{Name: "b1", Leaders: 2}}
+			if i == brief {
+				brokers = []runfile.BrokerSample{{Name: "b1", Leaders: 1}, {Name: "b2", Leaders: 1, State: "draining"}}
+			}
+			samples[i] = runfile.Event{MS: int64(i), Sample: &runfile.Sample{Brokers: brokers}}
+		}
+		if !slices.ContainsFunc(changesOf(samples), func(e runfile.Event) bool { return e.MS == int64(brief) }) {
+			t.Errorf("seed %d: the charts miss sample %d", seed, brief)
+		}
+		lanes := leadershipOf(&runfile.Run{}, &history.History{}, samples).stretches(int64(len(samples)))
+		if len(lanes) != 2 || len(lanes[1]) != 1 || lanes[1][0].Label != "1 draining" {
+			t.Errorf("seed %d: the lanes are %v", seed, lanes)
+		}
 	}
 }

@@ -38,12 +38,12 @@ func figuresOf(r *runfile.Run, checks []runfile.Check) (figures []string) {
 	for _, c := range checks {
 		switch {
 		case c.Status != runfile.CheckPass && c.Status != runfile.CheckFail:
-		case isCV(c):
+		case c.IsCV():
 			figures = append(figures, "CV "+c.Observed)
-			if own := ownTopics(r, c); own != "" {
-				figures = append(figures, own)
+			if counts := leaderCounts(r, c); counts != "" {
+				figures = append(figures, counts)
 			}
-		case strings.HasSuffix(c.Metric, ".offsets"):
+		case c.IsOffsets():
 			figures = append(figures, "offsets "+c.Observed)
 		case strings.HasSuffix(c.Metric, ".acked_missing") && !c.Implicit:
 			figures = append(figures, c.Observed+" lost")

@@ -159,8 +159,8 @@ func (s *screen) row(c runfile.Check) string {
 	room := s.t.width - len(screenIndent) - max(observedWidth, utf8.RuneCountInString(observed)) - figureWidthMax - 3
 	observed = strings.Repeat(" ", max(0, observedWidth-utf8.RuneCountInString(observed))) + observed
 	title := c.Title
-	if own := ownTopics(s.r, c); own != "" {
-		title = "CV of leaders (" + own + ")"
+	if counts := leaderCounts(s.r, c); counts != "" {
+		title = "CV of leaders (" + counts + ")"
 	}
 	return screenIndent + pad(clip(title, room), room) + " " + observed + "  " + s.t.paint(dim, want)
 }

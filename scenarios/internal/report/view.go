@@ -453,6 +453,8 @@ func brokerBars(brokers []runfile.BrokerSample, width, height int) []line {
 		l := line{{"", pad(clip(plainText(b.Name), 12), min(name, 12)) + " "}, {green, hashes(b.Leaders, leaders, long)}, {"", fmt.Sprintf(" %-4d ", b.Leaders)}, {yellow, hashes(b.Replicas, replicas, long)}, {"", fmt.Sprintf(" %d", b.Replicas)}}
 		if b.Fenced {
 			l = append(l, piece{red, " down"})
+		} else if b.State != "" {
+			l = append(l, piece{dim, " " + plainText(b.State)})
 		}
 		out = append(out, l)
 	}

@@ -43,6 +43,7 @@
 //	part.go       parts of a step that are recorded as steps
 //	pause.go      stopping between steps, and the orders that end a pause
 //	sample.go     looks at the cluster and its clients while a run goes on
+//	sample_changes.go  further looks while a step changes the cluster
 //	machine.go    whether other programs leave the run the CPU time it needs
 //	starving.go   whether the run's own threads had to wait for a CPU
 //	saturation.go which missed bounds too few CPUs for the brokers explain

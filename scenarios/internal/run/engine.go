@@ -10,6 +10,7 @@ import (
 	"runtime"
 	"runtime/debug"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -217,7 +218,7 @@ func begin(options Options) (*engine, func(), error) {
 	e.lastLooks, e.progress = spec.Values{}, newProgress()
 	e.values = spec.Values{"params": params, "run": map[string]any{"id": id, "seed": options.Seed}}
 	e.record = &runfile.Run{
-		SchemaVersion: runfile.SchemaVersion, ID: id, Scenario: options.Scenario.ID, Title: options.Scenario.Title, Aspects: judgedAspects(options),
+		SchemaVersion: runfile.SchemaVersion, ID: id, Scenario: options.Scenario.ID, Title: titleOfRun(options), Aspects: judgedAspects(options),
 		Setup: options.Setup.Name(), Verdict: runfile.Running, Seed: options.Seed, Params: texts(params), StartedAt: now.UTC(), Directory: dir,
 		Versions: versions(), Runner: runfile.Process{PID: os.Getpid(), Started: process.StartTime(os.Getpid())}, Criteria: []runfile.Check{}, Guards: []runfile.Check{}, Steps: []runfile.Step{},
 	}
@@ -246,6 +247,20 @@ func judgedAspects(o Options) []string {
 		}
 	}
 	return ids
+}
+
+// titleOfRun claims only the aspects that are judged.
+func titleOfRun(o Options) string {
+	var titles []string
+	for _, stage := range o.Scenario.Stages(o.Aspects) {
+		if stage.Judged {
+			titles = append(titles, cmp.Or(stage.Aspect.Title, stage.Aspect.ID))
+		}
+	}
+	if len(titles) == len(o.Scenario.Aspects) {
+		return o.Scenario.Title
+	}
+	return strings.Join(titles, ". ")
 }
 
 func texts(params map[string]any) map[string]string {

@@ -8,6 +8,7 @@ import (
 	"sort"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 	"unicode/utf8"
 
@@ -47,6 +48,8 @@ type sampler struct {
 	dir      string // of the run, where other tools find the endpoints; "": they are not told
 	cancel   context.CancelFunc
 	done     chan struct{}
+	watchers atomic.Int32  // steps that are changing the cluster
+	woken    chan struct{} // asks for a look at the brokers
 
 	mu        sync.Mutex
 	brokers   int      // guarded by mu: how many there are
@@ -57,6 +60,7 @@ type sampler struct {
 func startSampler(ctx context.Context, s *sampler) *sampler {
 	running, cancel := context.WithCancel(ctx)
 	s.cancel, s.done = cancel, make(chan struct{})
+	s.woken = make(chan struct{}, 1)
 	go s.run(running)
 	return s
 }
@@ -98,21 +102,33 @@ func (s *sampler) run(ctx context.Context) {
 	ask := asker{login: s.login}
 	defer ask.close()
 	before := s.progress()
+	last := runfile.Sample{Unread: map[string]string{}}
+	clients(before, before, &last)
 	for {
+		var out *runfile.Sample
 		select {
 		case <-ctx.Done():
 			return
+		case <-s.woken:
+			out = s.change(ctx, &ask, last)
+		case <-s.nextWatch(&ask):
+			out = s.change(ctx, &ask, last)
 		case <-ticker.C:
+			out = &runfile.Sample{Unread: map[string]string{}}
+			s.cluster(ctx, &ask, out)
+			now := s.progress()
+			clients(before, now, out)
+			before = now
 		}
-		out := runfile.Sample{Unread: map[string]string{}}
-		s.cluster(ctx, &ask, &out)
-		now := s.progress()
-		clients(before, now, &out)
-		before = now
 		if ctx.Err() != nil {
 			return // what was cut short says nothing
 		}
-		s.add(runfile.Event{Kind: runfile.Sampled, Sample: &out})
+		if out == nil {
+			continue
+		}
+		last = *out
+		last.Brokers = slices.Clone(out.Brokers) // Whoever is shown the event may sort them.
+		s.add(runfile.Event{Kind: runfile.Sampled, Sample: out})
 		if next := max(samplePace(time.Since(began)), ask.spacing); next != every {
 			every = next
 			ticker.Reset(every)
@@ -160,6 +176,7 @@ type asker struct {
 	turn   int // grows with each look that failed, so that the next one asks another broker first
 	// spacing is the least time between two looks, by the latest known size of the cluster.
 	spacing time.Duration
+	took    time.Duration // by the last look
 }
 
 func (a *asker) close() {
@@ -186,6 +203,9 @@ func (a *asker) at(endpoints []string, actor string) (*client.Client, error) {
 	return made, nil
 }
 
+// clusterMembers are the members of a sample that the controller tells.
+var clusterMembers = []string{"brokers", "moves", "voters", "under_replicated"}
+
 // cluster fills in what the controller says in time.
 func (s *sampler) cluster(ctx context.Context, ask *asker, out *runfile.Sample) {
 	limit := max(sampleMax, ask.spacing/2)
@@ -202,12 +222,14 @@ func (s *sampler) cluster(ctx context.Context, ask *asker, out *runfile.Sample) 
 	if reason == "" {
 		c, err := ask.at(endpoints, s.actor)
 		if err == nil {
+			began := time.Now()
 			s.ask(ctx, c, ask, out)
+			ask.took = time.Since(began)
 			return
 		}
 		reason = err.Error()
 	}
-	for _, member := range []string{"brokers", "moves", "voters", "under_replicated"} {
+	for _, member := range clusterMembers {
 		out.Unread[member] = reason
 	}
 }
@@ -239,10 +261,10 @@ func (s *sampler) ask(ctx context.Context, c *client.Client, ask *asker, out *ru
 			out.Unread["under_replicated"] = "no controller answers"
 		}
 	}
-	if balance, err := c.Brokers.GetBalance(ctx, &adminv1.GetBalanceRequest{}); err != nil {
+	if list, err := c.Brokers.ListBrokers(ctx, &adminv1.ListBrokersRequest{}); err != nil {
 		failed(err, "brokers")
 	} else {
-		out.Brokers = s.shares(balance.GetBalance())
+		out.Brokers = s.shares(list.GetBrokers())
 	}
 	if moves, err := c.Operations.ListMoves(ctx, &adminv1.ListMovesRequest{}); err != nil {
 		failed(err, "moves")
@@ -252,15 +274,21 @@ func (s *sampler) ask(ctx context.Context, c *client.Client, ask *asker, out *ru
 	}
 }
 
-func (s *sampler) shares(balance *adminv1.Balance) []runfile.BrokerSample {
+func (s *sampler) shares(members []*adminv1.Broker) []runfile.BrokerSample {
 	shares := []runfile.BrokerSample{}
-	for _, l := range balance.GetBrokers() {
+	for _, l := range members {
 		id := int64(l.GetBrokerId())
 		name, known := s.nameOf(id)
 		if !known {
 			name = fmt.Sprintf("node %d", id)
 		}
-		shares = append(shares, runfile.BrokerSample{Name: name, NodeID: id, Leaders: int64(l.GetLeaders()), Replicas: int64(l.GetReplicas()), Fenced: l.GetFenced()})
+		share := runfile.BrokerSample{
+			Name: name, NodeID: id, Leaders: int64(l.GetLeaders()), Replicas: int64(l.GetReplicas()), Fenced: l.GetFenced(),
+		}
+		if l.GetState() != adminv1.Node_ACTIVE {
+			share.State = strings.ToLower(l.GetState().String())
+		}
+		shares = append(shares, share)
 	}
 	sort.Slice(shares, func(i, j int) bool { // b10 after b9
 		a, b := shares[i].Name, shares[j].Name

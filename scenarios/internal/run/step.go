@@ -241,6 +241,7 @@ func (e *engine) perform(ctx context.Context, s *spec.Step, v *verb.Verb, with m
 		return nil, err
 	}
 	if v.Disturbs {
+		defer e.sampler.watch()()
 		handle, err := e.env.BeginDisturbance(ctx, s.Use, e.secrets.Text(fmt.Sprint(plain(with))))
 		if s.Undo == nil {
 			defer e.env.Recorder.EndDisturbance(handle)

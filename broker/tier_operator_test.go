@@ -28,7 +28,7 @@ func (c tierCluster) endpoints() (addresses []string) {
 // run types `ister admin` with arguments, and returns what it prints.
 func (c tierCluster) run(args ...string) (printed string, exit int) {
 	var out bytes.Buffer
-	args = append(args, "--endpoint", strings.Join(c.endpoints(), ","))
+	args = append(args, "--admin-addr", strings.Join(c.endpoints(), ","))
 	exit = cli.Execute(c.context(), cli.NewCommand(), args, &out, &out)
 	return out.String(), exit
 }

@@ -25,7 +25,6 @@ func runsProgram(verb string) bool { return verb == "hand.run" || strings.HasPre
 
 // fitted is a row of the table with what follows from the configuration of this server.
 func (c Config) fitted(row tool) tool {
-	row = withInserted(row, c.Filter)
 	if !c.Filter.NoDestructive && slices.Contains(sometimesDestructive, row.name) {
 		row.mayDestroy = true
 	}
@@ -58,7 +57,7 @@ func (t *tool) annotations() protocol.ToolAnnotation {
 	var out protocol.ToolAnnotation
 	out.OpenWorldHint = new(t.isOpenWorld)
 	switch {
-	case t.risk == ReadOnly && !t.mayChange:
+	case t.risk == ReadOnly:
 		out.ReadOnlyHint = new(true)
 		return out
 	case !t.risk.destructive() && !t.mayDestroy:

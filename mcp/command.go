@@ -92,7 +92,6 @@ With --cluster-tokens each caller shows a token of the cluster instead, and may 
 	c.Flags().StringVar(&f.auditLog, "audit-log", "", "file that gets one line of JSON for each call; - is standard error")
 	c.Flags().BoolVar(&f.listTools, "list-tools", false, "print the tools with their schemas, and end")
 	c.Flags().StringVar(&f.format, "format", "json", "of --list-tools: json, or markdown for a page to read")
-	flagname.AcceptOld(c)
 	userinput.AdoptFlags(c)
 	return c
 }

@@ -65,7 +65,6 @@
 //	proof_command.go  the process that makes that change
 //	change_end.go     waiting for the end of a change, and its result then
 //	steps.go          step tools, scenario_step, scenario_resume
-//	steps_inserted.go  steps that a program for an earlier release does not call
 //	standing.go       where a run stands: paused, under way, ended; what comes next
 //	runner.go         finding runs; the runner as a process of its own
 //	cluster.go        cluster and operations tools

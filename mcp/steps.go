@@ -88,7 +88,6 @@ func buildStepTools() ([]tool, error) {
 				{name: "run_id", kind: kindString, doc: "the run; left out: the only live one of " + one.Scenario, pattern: patternRun}, againArgument, waitArgument,
 			},
 			parts: one.Parts, result: stepResult(one.Outputs), isOpenWorld: runsProgram(one.Use),
-			inserted: insertedBefore(all, one),
 			run: func(ctx context.Context, s *Server, in input) (*answer, error) {
 				return s.doStep(ctx, in, one.Scenario, one.Step)
 			},
@@ -182,7 +181,6 @@ type orderedStep struct {
 	watch    *watcher
 	run      string
 	step     string
-	inserted insertedSteps // those that this call does first, if the run waits before them
 	deadline time.Time
 	asked    time.Time // when the runner was last looked for
 	ordered  int       // number of the pause that this call gave an order for; 0: none
@@ -210,11 +208,6 @@ func (s *Server) doStep(ctx context.Context, in input, scenario, name string) (*
 		return nil, err
 	}
 	o := &orderedStep{server: s, in: in, watch: &watcher{dir: dir}, run: record.ID, step: name, deadline: time.Now().Add(time.Duration(in.number("max_wait_s")) * time.Second)}
-	all, err := shippedSteps()
-	if err != nil {
-		return nil, err
-	}
-	o.inserted = insertedBefore(all, s.stepTable[record.Scenario][name]).under(s.config.Filter)
 	ticker := time.NewTicker(waitPoll)
 	defer ticker.Stop()
 	for {
@@ -239,7 +232,7 @@ func (o *orderedStep) look(ctx context.Context, at *standing) (*answer, error) {
 	done := at.stepsOf(o.step)
 	over := time.Now().After(o.deadline)
 	settled := at.ended() || at.paused() && at.state.Pause.Number > o.ordered
-	doesAnother := at.doing != "" && at.doing != o.step && !o.inserted.has(at.doing)
+	doesAnother := at.doing != "" && at.doing != o.step
 	switch last := lastOf(done); {
 	case last != nil && len(done) > o.before && last.Status == runfile.StepOK && (settled || over):
 		return o.answer(at, last), nil
@@ -312,8 +305,6 @@ func (o *orderedStep) order(ctx context.Context, at *standing) error {
 		return o.unknown(at)
 	case next == nil:
 		return &failure{Code: codeStepNotNext, Message: "all steps are done: " + at.state.Pause.Message, Got: o.step, Expected: "the end of the run", Fix: &fix{Tool: "scenario_resume", Args: map[string]any{"run_id": o.run}, Why: "finish the run"}}
-	case o.inserted.has(next.Step):
-		return o.orderInserted(at, next)
 	case next.Step != o.step:
 		return &failure{Code: codeStepNotNext, Message: fmt.Sprintf("it is not the turn of %s: steps go in their order", o.step), Got: o.step, Expected: next.Step + ": " + next.Title, Fix: fixOf(o.server.callsOf(o.run, next)[0])}
 	case next.Risk == string(Destructive):

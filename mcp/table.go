@@ -33,13 +33,11 @@ type tool struct {
 	name, title string
 	doc         string // what it does, when to use it
 	toolset     string
-	parts       []string      // of a step: the further toolsets that have it, such as scale-up
-	inserted    insertedSteps // of a step: those that it may have to do first
-	isDefault   bool          // it is among the default tools, although the rest of its toolset is not
+	parts       []string // of a step: the further toolsets that have it, such as scale-up
+	isDefault   bool     // it is among the default tools, although the rest of its toolset is not
 	risk        Risk
 	repeatable  bool // calling it again with the same arguments changes nothing more
-	mayChange   bool // some calls can change something, although it is read-only
-	mayDestroy  bool // some calls can, although its risk is less; see annotations.go
+	mayDestroy  bool // some calls can destroy something, although its risk is less; see annotations.go
 	isOpenWorld bool // it runs programs, which can reach anything
 	arguments   []argument
 	// result is the schema of the result; see schema.go. The common fields are

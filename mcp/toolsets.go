@@ -121,8 +121,6 @@ func enableToolset(_ context.Context, s *Server, in input) (*answer, error) {
 		}
 		if s.hasFixedList {
 			added = s.unlisted(name)
-			// Released clients wait for this before they go on. They then list the same tools.
-			s.mcp.SendNotificationToAllClients(string(protocol.MethodNotificationToolsListChanged), nil)
 		} else {
 			added = s.enable(name)
 		}

@@ -101,7 +101,7 @@ func hasController(address string) error {
 	return &client.Refusal{
 		Kind: adminv1.Refusal_UNAVAILABLE, Reason: "NO_CONTROLLER", Subject: address,
 		Message: fmt.Sprintf("the broker that was asked knows no controller, but the one at %s does", address),
-		Advice:  "run the command again with --endpoint " + address,
+		Advice:  "run the command again with --admin-addr " + address,
 	}
 }
 

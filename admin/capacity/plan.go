@@ -95,21 +95,16 @@ type Answer struct {
 	Limits []Limit `json:"limits"`
 }
 
-// Plan computes what a load needs on such machines. storedPerByte is how many bytes on disk a byte of
-// a record takes: less than 1 where records are compressed.
-func Plan(l Load, m Machine, storedPerByte float64, brokers int) Answer {
-	return PlanOnRacks(l, m, storedPerByte, brokers, nil)
-}
-
 // sizing is a load with the racks that it is planned for.
 type sizing struct {
 	Load
 	racks rackSizes
 }
 
-// PlanOnRacks is Plan for a cluster that spreads each partition over its racks. Racks has the rack of each present
-// broker. Further brokers are taken to join the smallest rack, and spare ones to leave the largest.
-func PlanOnRacks(load Load, m Machine, storedPerByte float64, brokers int, racks []string) Answer {
+// Plan computes what a load needs on such machines. storedPerByte is how many bytes on disk a byte of a record takes:
+// less than 1 where records are compressed. If the cluster spreads each partition over its racks, racks has the rack of
+// each present broker. Further brokers are taken to join the smallest rack, and spare ones to leave the largest.
+func Plan(load Load, m Machine, storedPerByte float64, brokers int, racks []string) Answer {
 	l := sizing{load, sizesOf(racks)}
 	out := Answer{Now: l.need(m, storedPerByte), InYear: l.after(12).need(m, storedPerByte)}
 	for _, what := range resources {

@@ -40,7 +40,7 @@ func TestPlans(t *testing.T) {
 		{"one partition is larger than a disk", with(func(l *Load) { l.Partitions = 1 }), Machine{DiskBytes: tb}, 100,
 			"0 MiB on 0 brokers, 0 partitions; disk 0, replicas never, partitions never"},
 	} {
-		a := Plan(c.load, c.machine, 1, c.brokers)
+		a := Plan(c.load, c.machine, 1, c.brokers, nil)
 		var limits []string
 		for _, l := range a.Limits {
 			limits = append(limits, months(l))
@@ -64,11 +64,11 @@ func TestLocalRetentionSizesTheDisksAndRetentionTheStore(t *testing.T) {
 		Brokers: 3, Partitions: 3, DiskBytes: 3 * onEach * mb, In: 60 * mb, Out: 100 * mb,
 		StoreBytes: (1_728_000 + 90*20 + 3*8) * mb, Upload: 20 * mb, OutageSeconds: 1500,
 	}
-	if got := Plan(load, Machine{DiskBytes: (onEach + 1500*20) * mb}, 1, 3).Now; got != want {
+	if got := Plan(load, Machine{DiskBytes: (onEach + 1500*20) * mb}, 1, 3, nil).Now; got != want {
 		t.Errorf("got      %+v\nexpected %+v", got, want)
 	}
 	load.LocalRetention = 0
-	if got := Plan(load, Machine{DiskBytes: 1 << 50}, 1, 3).Now; got.StoreBytes != 0 || got.Out != 80*mb {
+	if got := Plan(load, Machine{DiskBytes: 1 << 50}, 1, 3, nil).Now; got.StoreBytes != 0 || got.Out != 80*mb {
 		t.Errorf("without tiering: got %+v", got)
 	}
 }

@@ -11,7 +11,7 @@ import (
 func TestEachOfThreeRacksHoldsAllOfALoad(t *testing.T) {
 	load := Load{BytesPerSecond: 10e6, Retention: 28 * time.Hour, Replicas: 3}
 	for racks, want := range map[string]int{"": 4, "aaa": 4, "abcd": 4, "abc": 6, "abca": 6, "aaabc": 7, "aaabbbccc": 6} {
-		got := PlanOnRacks(load, Machine{DiskBytes: 1e12}, 1, 4, strings.Split(racks, "")).Now.Brokers
+		got := Plan(load, Machine{DiskBytes: 1e12}, 1, 4, strings.Split(racks, "")).Now.Brokers
 		if got != want {
 			t.Errorf("racks %q: got %d brokers, want %d", racks, got, want)
 		}

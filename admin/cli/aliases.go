@@ -17,11 +17,11 @@ var shorthands = map[string]string{
 	"replication-factor": "r", "compression": "z",
 }
 
-// flagAliases are the names that rpk and Kafka's scripts have for our flags. An alias counts in a command that has our
-// flag, and no flag of its own by that name.
+// flagAliases are the names that other tools, such as rpk, have for our flags. An alias counts in a command that
+// has our flag, and no flag of its own by that name.
 var flagAliases = map[string]string{
 	"brokers": flagname.Kafka, "bootstrap-server": flagname.Kafka, "topic-config": "config", "dry": "dry-run",
-	"replicas": "replication-factor", "num": "count", "max-messages": "count",
+	"replicas": "replication-factor", "num": "count", "max-messages": "count", "endpoint": flagname.Admin,
 }
 
 // equivalents are our commands for those of rpk whose flags mean something else, so that no alias can stand for them.
@@ -35,7 +35,7 @@ var equivalents = map[string]string{
 }
 
 // addAliases has a complete tree of commands also take what users of rpk type: ls, singular nouns, shorthands and other
-// names of flags. It comes after flagname.AcceptOld, which would replace its names.
+// names of flags.
 func addAliases(c *cobra.Command) {
 	if singular, isPlural := strings.CutSuffix(c.Name(), "s"); isPlural && c.HasSubCommands() && c.HasParent() &&
 		!slices.Contains([]string{"access", "tls"}, c.Name()) {
@@ -60,9 +60,8 @@ func addFlagAliases(c *cobra.Command) {
 			ours[alias] = name
 		}
 	}
-	normalize := c.GlobalNormalizationFunc()
-	c.SetGlobalNormalizationFunc(func(set *pflag.FlagSet, name string) pflag.NormalizedName {
-		return normalize(set, cmp.Or(ours[name], name))
+	c.SetGlobalNormalizationFunc(func(_ *pflag.FlagSet, name string) pflag.NormalizedName {
+		return pflag.NormalizedName(cmp.Or(ours[name], name))
 	})
 }
 
@@ -71,7 +70,6 @@ func addShorthands(c *cobra.Command) {
 	local, persistent := c.Flags(), c.PersistentFlags()
 	c.ResetFlags()
 	move := func(from, to *pflag.FlagSet) {
-		to.SetNormalizeFunc(from.GetNormalizeFunc())
 		from.VisitAll(func(f *pflag.Flag) {
 			f.Shorthand = cmp.Or(f.Shorthand, shorthands[f.Name])
 			to.AddFlag(f)

@@ -105,7 +105,7 @@ func (c *call) planCapacity(o capacityOptions) error {
 	if err != nil {
 		return err
 	}
-	plan := capacity.PlanOnRacks(load, machine, measured.StoredPerByteOf(load.RecordBytes), brokers, racks)
+	plan := capacity.Plan(load, machine, measured.StoredPerByteOf(load.RecordBytes), brokers, racks)
 	answer := planned{plan, brokers, measured, len(slices.Compact(racks))}
 	return c.printPlain(answer, func(w io.Writer) { printCapacity(w, answer, load) })
 }

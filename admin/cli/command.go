@@ -80,7 +80,6 @@ a cluster and credentials with context add and login needs no flag.
 		a.contextCommand(), a.loginCommand(), a.logoutCommand(), a.accessCommand(), a.usersCommand(), a.rolesCommand(), a.aclsCommand(), a.quotasCommand(), a.tokensCommand(), a.auditCommand())
 	addWatch(root)
 	a.acceptPlainIDs(root)
-	flagname.AcceptOld(root)
 	addAliases(root)
 	userinput.AdoptFlags(root)
 	return root

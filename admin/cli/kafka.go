@@ -59,7 +59,6 @@ way and puts the throttles back. After a kill, the same command goes on, from an
 	flags.DurationVar(&k.timeout, "timeout", 0, "stop after so long, as Ctrl-C does (default: no limit)")
 	flags.StringVar(&k.outcomeFile, kafkaops.OutcomeFlag, "", "")
 	_ = flags.MarkHidden(kafkaops.OutcomeFlag) // It has just been added.
-	flagname.AcceptOld(root)
 	userinput.AdoptFlags(root)
 	return root
 }

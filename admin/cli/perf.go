@@ -49,7 +49,6 @@ to, but the load is real: give --rate on a cluster that has other work, and for 
 	a.addFlags(root.PersistentFlags())
 	root.PersistentFlags().Lookup("timeout").Usage = "how long the cluster may be silent, such as 90s (default 30s)"
 	addBrokerFlags(root.PersistentFlags())
-	flagname.AcceptOld(root)
 	addAliases(root)
 	userinput.AdoptFlags(root)
 	return root

@@ -24,7 +24,6 @@ func NewRecordCommands() []*cobra.Command {
 		command.SilenceErrors, command.SilenceUsage = true, true
 		command.SetFlagErrorFunc(flagError)
 		a.addFlags(command.Flags())
-		flagname.AcceptOld(command)
 		userinput.AdoptFlags(command)
 		command.Flags().Lookup("timeout").Usage = "how long to wait for the cluster, such as 90s (default 30s)"
 		if command.Name() != "top" {

@@ -17,7 +17,7 @@ import (
 const JournalTopic = "__ister_moves"
 
 const (
-	// An entry has firstFormat if the first release would do right by it, and otherwise journalFormat, which that refuses.
+	// Entries are written in journalFormat. Those of firstFormat have a subset of its fields, and are read alike.
 	firstFormat, journalFormat = 1, 2
 	// heartbeatEvery is how often a call repeats its last entry, and lease how long others wait for that before they
 	// take it for dead. Clocks are not compared: a reader watches the end offset.
@@ -50,26 +50,12 @@ type state struct {
 	// Passed is the proof of a call that has stopped before its goal, and has found no loss. The next proof goes on from it.
 	Passed *Proof `json:"passed,omitempty"`
 	// Emptied are the brokers that a decommission has emptied, and that Kafka has not cordoned. No plan fills them until
-	// they are uncordoned or unregistered. The first release passes over them, so they need no newer format.
+	// they are uncordoned or unregistered.
 	Emptied []int32 `json:"emptied,omitempty"`
 }
 
 // hasChanges reports whether anything in the cluster is not as it was.
 func (s state) hasChanges() bool { return len(s.Batch) > 0 || len(s.Settings) > 0 }
-
-// format keeps the first release from erasing a verdict, and from going on with a goal of which it knows only a part.
-func (s state) format() int {
-	if g := s.Goal; g != nil {
-		known := Goal{Kind: g.Kind, Brokers: g.Brokers, MovesMax: g.MovesMax, Topic: g.Topic, Replicas: g.Replicas}
-		if known.String() != g.String() {
-			return journalFormat
-		}
-	}
-	if len(s.Unproven) > 0 || s.Goal == nil && len(s.Batch) > 0 {
-		return journalFormat
-	}
-	return firstFormat
-}
 
 // entry is one record of the journal. It counts only if it has landed at Offset, where its writer saw the journal end.
 // So of two calls that write on the same knowledge, exactly one succeeds.
@@ -122,7 +108,7 @@ var errJournalLost = refuse(adminv1.Refusal_PRECONDITION, reasonConflict,
 
 // ask appends a request to the call that holds the journal.
 func (j *journal) ask(ctx context.Context, request entry) error {
-	request.Format, request.Offset = firstFormat, -1
+	request.Format, request.Offset = journalFormat, -1
 	record, err := json.Marshal(request)
 	if err == nil {
 		_, err = j.kafka.appendJournal(ctx, record)
@@ -211,7 +197,7 @@ func (j *journal) write(ctx context.Context, s *state, isReleased bool) error {
 		if err := j.checkHeld(ctx); err != nil {
 			return err
 		}
-		e := entry{Format: j.next.format(), Offset: j.end, Writer: j.writer, Released: isReleased, State: j.next}
+		e := entry{Format: journalFormat, Offset: j.end, Writer: j.writer, Released: isReleased, State: j.next}
 		if rate := j.askedRate.Load(); rate > 0 && e.State.Call != nil {
 			e.State.Call = new(*e.State.Call)
 			e.State.Call.Throttle = rate

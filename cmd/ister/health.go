@@ -110,7 +110,6 @@ It ends after --timeout at the latest, or after --wait and --timeout.`,
 	c.Flags().DurationVar(&p.timeout, "timeout", 2*time.Second, "how long one answer may take")
 	c.Flags().StringVar(&p.caFile, "ca-file", "", "CA of a cluster that speaks TLS (default: "+client.CAVariable+")")
 	c.Flags().StringVarP(&p.output, "output", "o", "text", "text or json")
-	flagname.AcceptOld(c)
 	return c
 }
 

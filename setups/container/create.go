@@ -209,7 +209,7 @@ func (c *cluster) request(b *broker, image string, args []string) testcontainers
 	}
 	env := map[string]string{}
 	if c.caFile == "" {
-		env["ISTER_INSECURE"] = "true" // on networks of their own; older builds refuse the flag
+		env["ISTER_INSECURE"] = "true" // on networks of their own
 	}
 	var files []testcontainers.ContainerFile
 	if c.caFile != "" {

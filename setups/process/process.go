@@ -424,7 +424,7 @@ func (c *cluster) launch(b *broker) error {
 
 // environment is this process's without settings of brokers, which would reach
 // every broker alike. Brokers may listen on networks that this program made for
-// them; a variable says so, since builds of older releases refuse unknown flags.
+// them, which ISTER_INSECURE allows.
 // Brokers with TLS do not get the variable, so that they ask for logins as they do in production.
 func environment(isSecure bool) []string {
 	own := slices.DeleteFunc(os.Environ(), func(entry string) bool { return strings.HasPrefix(entry, "ISTER_") })

@@ -96,7 +96,7 @@ func (c *cluster) askPlan(ctx context.Context, producer *kgo.Client) (capacity.N
 		return capacity.Need{}, err
 	}
 	command := exec.CommandContext(ctx, c.Binary, "admin", "capacity", "plan", "--output", "json",
-		"--endpoint", c.Brokers()[0].Admin, "--retention", plannedRetention.String(),
+		"--admin-addr", c.Brokers()[0].Admin, "--retention", plannedRetention.String(),
 		"--rate", fmt.Sprint(plannedRecords*plannedBytes), "--record-size", fmt.Sprint(plannedBytes),
 		"--readers", fmt.Sprint(plannedReaders), "--partitions", fmt.Sprint(partitions))
 	command.Stderr = os.Stderr

@@ -17,7 +17,6 @@ import (
 	"github.com/spf13/pflag"
 	"golang.org/x/term"
 
-	"github.com/ister-mq/ister/internal/leaf/flagname"
 	"github.com/ister-mq/ister/internal/leaf/invocation"
 	"github.com/ister-mq/ister/internal/leaf/userinput"
 	"github.com/ister-mq/ister/internal/runfile"
@@ -172,7 +171,6 @@ recorded history, and leave the evidence in runs/<id>/.
 	root.AddCommand(c.listCommand(), c.showCommand(), c.planCommand(), c.runCommand(), c.watchCommand(), c.stepCommand(), c.resumeCommand(), c.runsCommand(), c.tableCommand(), c.reportCommand(), c.verifyCommand(),
 		c.stopCommand(), c.cleanCommand(), c.lintCommand(), c.doctorCommand(), signalCommand())
 	c.complete(root)
-	flagname.AcceptOld(root)
 	userinput.AdoptFlags(root)
 	nameRunner(root)
 	return root

@@ -116,7 +116,6 @@ change itself. Both together may take hours, if --within says so.
 	flags.StringVarP(&c.output, "output", "o", "text", "text or json")
 	flags.BoolVarP(&f.quiet, "quiet", "q", false, "show failures and the result only")
 	progressFlag(cmd, &f.progress)
-	flagname.AcceptOld(cmd)
 	return cmd
 }
 

@@ -33,7 +33,7 @@ func (tree *Tree) Pages() []Page {
 // IsSkill reports whether the page is a skill, and not a page of the manual.
 func (p Page) IsSkill() bool { return path.Base(p.File) == File || path.Base(p.File) == runbookFile }
 
-// locate finds the file that an argument means. A skill is also found under the path that it had in earlier releases.
+// locate finds the file that an argument means. An installed runbook is also found as SKILL.md.
 func locate(given string) string {
 	dir := given
 	if filepath.Base(given) == File {
@@ -43,7 +43,6 @@ func locate(given string) string {
 		given,
 		filepath.Join(dir, File),
 		filepath.Join(dir, runbookFile),
-		filepath.Join(filepath.Dir(dir), namePrefix+filepath.Base(dir), File),
 		filepath.Join(dir, topFile),
 	}
 	for _, file := range candidates {

@@ -51,6 +51,11 @@ func TestExpressionsCompute(t *testing.T) {
 		`sort(keys(json.brokers[0]))`: "id lag up", `len(values(json))`: "6", `abs(-id)`: "7", `int(json.size) + 1`: "13",
 		`float(id) / 2`: "3.5", `string(id) + upper("a") + lower("B")`: "7Ab", `duration("1m")`: "1m0s",
 		`join(split("a,b", ","), "-")`: "a-b",
+
+		// Literals, and the precedence of arithmetic.
+		`0.5`: "0.5", `1m30s`: "1m30s", `1.5h`: "1h30m0s", `2d`: "48h0m0s", `1_000`: "1000", `010`: "10",
+		`9007199254740993`: "9007199254740993", `'a\n"'`: `a\n"`, `"a" + 'b'`: "ab", `[1, 2]`: "1 2",
+		`1+2*3`: "7", `(1 + 2) * 3`: "9", `7-2-1`: "4", `-(id - 9) * -2`: "-4", `1m / 2`: "30s",
 	} {
 		if got := evaluated(t, text); got != want {
 			t.Errorf("%s: got %s, want %s", text, got, want)
@@ -109,6 +114,19 @@ func TestMistakesInExpressionsAreTold(t *testing.T) {
 	} {
 		if got := evaluated(t, text); !strings.Contains(got, want) {
 			t.Errorf("%s: got %s, want %s", text, got, want)
+		}
+	}
+}
+
+func TestAStepMayBeNamedLikeAWordOfTheSyntax(t *testing.T) {
+	for _, id := range append([]string{"step", "len", "all", "duration"}, keywords...) {
+		step := &Step{ID: id, Verb: Signature{Outputs: TypeOf(makeOutputs{})}}
+		e, err := compile(id+".id + 1", &stepScope{reader: &reader{}, visible: map[string]*Step{id: step}})
+		if err != nil {
+			t.Fatalf("%s: %v", id, err)
+		}
+		if got, err := e.eval(Values{id: map[string]any{"id": int64(7)}}); err != nil || got != int64(8) {
+			t.Errorf("%s.id + 1: got %v (%v), want 8", id, got, err)
 		}
 	}
 }

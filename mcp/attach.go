@@ -12,6 +12,7 @@ import (
 	"github.com/ister-mq/ister/admin/client"
 	"github.com/ister-mq/ister/internal/kafkalogin"
 	"github.com/ister-mq/ister/internal/leaf/flagname"
+	"github.com/ister-mq/ister/internal/leaf/plural"
 	"github.com/ister-mq/ister/internal/runfile"
 	"github.com/ister-mq/ister/scenarios"
 )
@@ -139,7 +140,7 @@ func (s *Server) planAttached(ctx context.Context, found *scenarios.Listed, in i
 		what["content_hash"] = hash(source)
 	}
 	summary := fmt.Sprintf("%s runs on the user's cluster (%s), and %s it", found.ID,
-		strings.Join(cluster.words(), " "), plural(len(changes), "step changes", "steps change"))
+		strings.Join(cluster.words(), " "), plural.Phrase(len(changes), "step changes", "steps change"))
 	if len(cluster.waiting) > 0 {
 		summary += "; it adds a broker that waits, and retires it at the end: " + strings.Join(cluster.waiting, ", ")
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/ops"
+	"github.com/ister-mq/ister/internal/leaf/plural"
 	"github.com/ister-mq/ister/internal/leaf/xslices"
 )
 
@@ -85,7 +86,7 @@ func listBrokers(ctx context.Context, s *Server, _ input) (*answer, error) {
 			fenced++
 		}
 	}
-	return message(r, fmt.Sprintf("%s, %d active, %d fenced", plural(len(r.GetBrokers()), "broker", "brokers"), active, fenced))
+	return message(r, fmt.Sprintf("%s, %d active, %d fenced", plural.Count(len(r.GetBrokers()), "broker"), active, fenced))
 }
 
 func variation(b *adminv1.Balance) string {
@@ -141,7 +142,7 @@ func planOf(p *adminv1.Plan, what string, subject map[string]any) *effect {
 	e := &effect{
 		what: subject, movesVary: true, bytes: p.GetBytesMoved(), revision: p.GetPlacementRevision(), loads: loadsOfPlan(p),
 		note:    map[string]any{"bytes_moved": fmt.Sprint(p.GetBytesMoved()), "variation_before": variation(p.GetBefore()), "variation_after": variation(p.GetAfter()), "findings": blockers(p.GetFindings())},
-		summary: fmt.Sprintf("%s: %s, %s, about %d bytes", what, plural(int(p.GetReplicaMoves()), "replica gets a new home", "replicas get a new home"), plural(int(p.GetLeaderMoves()), "partition another leader", "partitions another leader"), p.GetBytesMoved()),
+		summary: fmt.Sprintf("%s: %s, %s, about %d bytes", what, plural.Phrase(p.GetReplicaMoves(), "replica gets a new home", "replicas get a new home"), plural.Phrase(p.GetLeaderMoves(), "partition another leader", "partitions another leader"), p.GetBytesMoved()),
 	}
 	if stored := p.GetBytesStored(); stored > 0 {
 		e.summary += fmt.Sprintf("; %d bytes stay in the remote store", stored)

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ister-mq/ister/internal/leaf/plural"
 	"github.com/ister-mq/ister/internal/leaf/xslices"
 )
 
@@ -144,7 +145,7 @@ func findTools(_ context.Context, s *Server, in input) (*answer, error) {
 		}
 		out.Tools = append(out.Tools, row)
 	}
-	a.summary = plural(len(found), "tool", "tools") + "; " + callName + " calls each"
+	a.summary = plural.Count(len(found), "tool") + "; " + callName + " calls each"
 	switch {
 	case len(found) == 0:
 		out.Toolsets, out.Scenarios = s.toolIndex(), xslices.Filter(s.toolsetNames(), isOfSteps)

@@ -10,6 +10,7 @@ import (
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/client"
 	"github.com/ister-mq/ister/admin/ops"
+	"github.com/ister-mq/ister/internal/leaf/plural"
 	"github.com/ister-mq/ister/internal/leaf/timeleft"
 	"github.com/ister-mq/ister/internal/leaf/xslices"
 )
@@ -97,7 +98,7 @@ func clusterStatus(ctx context.Context, s *Server, _ input) (*answer, error) {
 		state = fmt.Sprintf("%d of %d brokers active; %d offline and %d under-replicated of %d partitions",
 			r.GetActiveBrokers().GetValue(), r.GetBrokers(), r.GetOfflinePartitions().GetValue(), r.GetUnderReplicatedPartitions().GetValue(), r.GetPartitions())
 	}
-	summary := fmt.Sprintf("Node %d answers; controller %s; %s; %s", r.GetSelfNodeId(), idOrNone(r.GetControllerId()), plural(len(r.GetVoters()), "voter", "voters"), state)
+	summary := fmt.Sprintf("Node %d answers; controller %s; %s; %s", r.GetSelfNodeId(), idOrNone(r.GetControllerId()), plural.Count(len(r.GetVoters()), "voter"), state)
 	if r.GetSelfNodeId() == 0 {
 		summary = "The broker that answers is in no cluster yet; it " + strings.Join(r.GetNotReadyReasons(), "; ")
 	}
@@ -116,7 +117,7 @@ func clusterMembers(ctx context.Context, s *Server, _ input) (*answer, error) {
 	if err != nil {
 		return nil, err
 	}
-	return message(r, plural(len(r.GetMembers()), "member", "members"))
+	return message(r, plural.Count(len(r.GetMembers()), "member"))
 }
 
 func clusterMoves(ctx context.Context, s *Server, in input) (*answer, error) {
@@ -124,7 +125,7 @@ func clusterMoves(ctx context.Context, s *Server, in input) (*answer, error) {
 	if err != nil {
 		return nil, err
 	}
-	return message(r, plural(len(r.GetMoves()), "move", "moves"), awaitRest())
+	return message(r, plural.Count(len(r.GetMoves()), "move"), awaitRest())
 }
 
 func (s *Server) ops() ops.Cluster { return ops.Cluster{Client: s.admin} }
@@ -237,7 +238,7 @@ func listOperations(ctx context.Context, s *Server, in input) (*answer, error) {
 		return nil, err
 	}
 	live := xslices.Count(r.GetOperations(), func(op *adminv1.Operation) bool { return !client.Ended(op.GetState()) })
-	return message(r, fmt.Sprintf("%s, %d live", plural(len(r.GetOperations()), "operation", "operations"), live))
+	return message(r, fmt.Sprintf("%s, %d live", plural.Count(len(r.GetOperations()), "operation"), live))
 }
 
 func showOperation(ctx context.Context, s *Server, in input) (*answer, error) {
@@ -268,7 +269,7 @@ func kindOf(op *adminv1.Operation) string {
 }
 
 func describeOperation(op *adminv1.Operation) string {
-	text := fmt.Sprintf("%s (%s) is %s: %d of %s done", operationName(op.GetOperationId()), kindOf(op), op.GetState(), op.GetMovesDone(), plural(int(op.GetMovesTotal()), "move", "moves"))
+	text := fmt.Sprintf("%s (%s) is %s: %d of %s done", operationName(op.GetOperationId()), kindOf(op), op.GetState(), op.GetMovesDone(), plural.Count(op.GetMovesTotal(), "move"))
 	if op.GetState() == adminv1.Operation_RUNNING && op.GetStartedAt() != nil {
 		if left, isKnown := timeleft.Estimate(op, timeleft.Work{}, time.Since(op.GetStartedAt().AsTime())); isKnown {
 			text += fmt.Sprintf(", about %s left", max(left.Round(time.Second), time.Second))

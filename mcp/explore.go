@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/ister-mq/ister/internal/leaf/platform"
+	"github.com/ister-mq/ister/internal/leaf/plural"
 	"github.com/ister-mq/ister/internal/leaf/sleep"
 	"github.com/ister-mq/ister/internal/runfile"
 	"github.com/ister-mq/ister/scenarios"
@@ -162,7 +163,7 @@ func explorationAnswer(state scenarios.Exploration, hasEnded bool) *answer {
 		})
 	}
 	a := &answer{body: out, summary: strings.Join([]string{
-		"Exploration " + out.ID + ": " + out.Verdict, plural(len(out.Findings), "finding", "findings"),
+		"Exploration " + out.ID + ": " + out.Verdict, plural.Count(len(out.Findings), "finding"),
 		fmt.Sprintf("%d of %d pairs tried", out.PairsTried, out.Pairs),
 	}, ", ")}
 	if !hasEnded {

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/ister-mq/ister/admin/adminv1"
+	"github.com/ister-mq/ister/internal/leaf/plural"
 	"github.com/ister-mq/ister/internal/leaf/text"
 	"github.com/ister-mq/ister/internal/leaf/userinput"
 )
@@ -77,7 +78,7 @@ func listGroups(ctx context.Context, s *Server, _ input) (*answer, error) {
 	if err != nil {
 		return nil, err
 	}
-	return message(r, plural(len(r.GetGroups()), "group", "groups"))
+	return message(r, plural.Count(len(r.GetGroups()), "group"))
 }
 
 func describeGroup(ctx context.Context, s *Server, in input) (*answer, error) {
@@ -87,10 +88,10 @@ func describeGroup(ctx context.Context, s *Server, in input) (*answer, error) {
 	}
 	g, lag := r.GetGroup(), "not known"
 	if g.GetLag() != nil {
-		lag = plural(int(g.GetLag().GetValue()), "record", "records")
+		lag = plural.Count(int(g.GetLag().GetValue()), "record")
 	}
 	return message(r, fmt.Sprintf("Group %s is %s with %s; its lag is %s",
-		groupName(in), g.GetState(), plural(len(g.GetMembers()), "member", "members"), lag))
+		groupName(in), g.GetState(), plural.Count(len(g.GetMembers()), "member"), lag))
 }
 
 // splitPartitioned is splitNames for names that may end with a list of partitions, as orders:0,2 does.
@@ -161,7 +162,7 @@ func planReset(ctx context.Context, s *Server, in input) (*effect, error) {
 		what: map[string]any{"resets_group": shownGroup(in), "to": to, "offsets_hash": hash(from)},
 		note: map[string]any{"changes": changes},
 		summary: fmt.Sprintf("group %s is reset to %s in %s",
-			groupName(in), to, plural(len(changes), "partition", "partitions")),
+			groupName(in), to, plural.Count(len(changes), "partition")),
 	}, nil
 }
 
@@ -171,7 +172,7 @@ func resetOffsets(ctx context.Context, s *Server, in input) (*answer, error) {
 		return nil, err
 	}
 	return message(r, fmt.Sprintf("Reset group %s in %s",
-		groupName(in), plural(len(r.GetPositions()), "partition", "partitions")))
+		groupName(in), plural.Count(len(r.GetPositions()), "partition")))
 }
 
 // planGroupDelete does not hold any more once the group has committed other offsets: somebody uses it.
@@ -191,7 +192,7 @@ func planGroupDelete(ctx context.Context, s *Server, in input) (*effect, error) 
 	return &effect{
 		what: map[string]any{"deletes_group": shownGroup(in), "offsets_hash": hash(committed)},
 		summary: fmt.Sprintf("group %s is deleted with its offsets in %s",
-			groupName(in), plural(len(committed), "partition", "partitions")),
+			groupName(in), plural.Count(len(committed), "partition")),
 	}, nil
 }
 

@@ -18,6 +18,7 @@ import (
 	"github.com/ister-mq/ister/internal/kafkalogin"
 	"github.com/ister-mq/ister/internal/leaf/flagname"
 	"github.com/ister-mq/ister/internal/leaf/platform"
+	"github.com/ister-mq/ister/internal/leaf/plural"
 	"github.com/ister-mq/ister/internal/leaf/sleep"
 	"github.com/ister-mq/ister/internal/runfile"
 )
@@ -169,8 +170,8 @@ func planKafka(ctx context.Context, s *Server, in input) (*effect, error) {
 	}
 	e := &effect{
 		what: what, revision: p.PlacementRevision, movesVary: true, note: note,
-		summary: fmt.Sprintf("%s: %s, %s, about %d bytes", goal, plural(p.ReplicaMoves, "replica gets a new home", "replicas get a new home"),
-			plural(p.LeaderMoves, "partition another leader", "partitions another leader"), p.BytesMoved),
+		summary: fmt.Sprintf("%s: %s, %s, about %d bytes", goal, plural.Phrase(p.ReplicaMoves, "replica gets a new home", "replicas get a new home"),
+			plural.Phrase(p.LeaderMoves, "partition another leader", "partitions another leader"), p.BytesMoved),
 	}
 	if result.Removal != nil && len(result.Running) == 0 {
 		what["unregisters"] = goal.Brokers
@@ -209,7 +210,7 @@ func planKafkaCancel(ctx context.Context, s *Server, _ input) (*effect, error) {
 	if status.Goal != nil {
 		summary = status.Goal.String() + " is cancelled"
 	}
-	summary += ", and " + plural(len(status.Changed), "config is", "configs are") + " put back"
+	summary += ", and " + plural.Phrase(len(status.Changed), "config is", "configs are") + " put back"
 	return &effect{what: map[string]any{"cancels": status.Goal}, summary: summary}, nil
 }
 
@@ -332,7 +333,7 @@ func showKafkaStatus(ctx context.Context, s *Server, in input) (*answer, error) 
 	case out.State == kafkaops.Running:
 		a.summary, a.next = "An operation is running: "+cmp.Or(status.Progress, "nothing moves at the moment"), []step{waitForKafka}
 	case out.State == kafkaops.Interrupted:
-		a.summary = "An operation was interrupted, with " + plural(len(status.Changed), "config", "configs") + " still changed"
+		a.summary = "An operation was interrupted, with " + plural.Count(len(status.Changed), "config") + " still changed"
 		a.next = s.kafkaRepeats(status.Goal)
 		if c := status.Call; c != nil && len(a.next) > 0 {
 			args := a.next[0].Args
@@ -352,7 +353,7 @@ func showKafkaStatus(ctx context.Context, s *Server, in input) (*answer, error) 
 		a.summary = fmt.Sprintf("Broker %d is safe to remove: ask a person to stop it", o.Running[0])
 		a.next = []step{{"kafka_decommission", map[string]any{"broker_id": o.Running[0]}, "unregisters it once it is stopped"}}
 	default:
-		a.summary = fmt.Sprintf("%s is done, with %s moved", job.call.Tool, plural(o.Moved, "partition", "partitions"))
+		a.summary = fmt.Sprintf("%s is done, with %s moved", job.call.Tool, plural.Count(o.Moved, "partition"))
 	}
 	if o := out.Outcome; o != nil && o.Proof != nil {
 		a.summary += "; the proof's verdict is " + string(o.Proof.Verdict)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/client"
+	"github.com/ister-mq/ister/internal/leaf/plural"
 	"github.com/ister-mq/ister/internal/leaf/sleep"
 )
 
@@ -91,7 +92,7 @@ func (g groupLag) String() string {
 	if g.Lag == nil {
 		return "the lag of " + name + " is not known"
 	}
-	return name + " lags by " + plural(int(*g.Lag), "record", "records")
+	return name + " lags by " + plural.Count(int(*g.Lag), "record")
 }
 
 func (s *Server) group(ctx context.Context, id string) (*adminv1.Group, error) {
@@ -120,7 +121,7 @@ func (s *Server) lagOfAll(ctx context.Context) (*answer, error) {
 	slices.SortStableFunc(rows, func(a, b groupLag) int { return worstFirst(a.Lag, b.Lag) })
 	shown := rows[:min(len(rows), lagRowsMax)]
 	a := &answer{body: lagReport{Groups: shown, LeftOut: len(rows) - len(shown)}}
-	a.summary = plural(len(rows), "group", "groups")
+	a.summary = plural.Count(len(rows), "group")
 	if hidden := listed.GetHidden(); hidden > 0 {
 		a.summary += fmt.Sprintf(", and %d that this login may not describe", hidden)
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/ister-mq/ister/admin/adminv1"
+	"github.com/ister-mq/ister/internal/leaf/plural"
 	"github.com/ister-mq/ister/internal/leaf/text"
 )
 
@@ -186,7 +187,7 @@ func (w *watchedGroup) pace() []lagReason {
 		r.Remedy = "each partition has a member of its own, so more would be idle: process faster, or add partitions"
 	default:
 		r.Remedy = fmt.Sprintf("%d partitions have %s: add consumers, or process faster",
-			partitions, plural(members, "member", "members"))
+			partitions, plural.Count(members, "member"))
 	}
 	return []lagReason{r}
 }

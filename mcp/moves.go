@@ -6,6 +6,7 @@ import (
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/ops"
+	"github.com/ister-mq/ister/internal/leaf/plural"
 )
 
 func movesTools() []tool {
@@ -49,7 +50,7 @@ func verifyReplicas(ctx context.Context, s *Server, in input) (*answer, error) {
 	v := ops.Verified(all)
 	out := &adminv1.VerifyReplicasResponse{Partitions: v.Problems, Findings: all.GetFindings(), Metadata: v.Metadata}
 	summary := fmt.Sprintf("%s compared: %d agree, %d differ, %d unknown",
-		plural(v.Compared, "partition", "partitions"), v.Compared-v.Differing-v.Unknown, v.Differing, v.Unknown)
+		plural.Count(v.Compared, "partition"), v.Compared-v.Differing-v.Unknown, v.Differing, v.Unknown)
 	if forked := v.Metadata.GetDiffering(); len(forked) > 0 {
 		summary += fmt.Sprintf("; the metadata of brokers %v differs", forked)
 	}

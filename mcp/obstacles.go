@@ -7,6 +7,7 @@ import (
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/ops"
+	"github.com/ister-mq/ister/internal/leaf/plural"
 	"github.com/ister-mq/ister/internal/leaf/xslices"
 )
 
@@ -27,7 +28,7 @@ func obstaclesOf(findings []*adminv1.Finding) string {
 	first := grave[0]
 	out := fmt.Sprintf("; %s at %s: %s", first.GetCode(), first.GetObject(), abridgeTo(first.GetMessage(), obstacleMax))
 	if len(grave) > 1 {
-		out += " (and " + plural(len(grave)-1, "more finding", "more findings") + ")"
+		out += " (and " + plural.Count(len(grave)-1, "more finding") + ")"
 	}
 	return out
 }
@@ -49,7 +50,7 @@ func (s *Server) unloadBeforeLeaving(ctx context.Context, id int32) *adminv1.Pla
 // describeShare returns the end of a sentence that says whether a broker holds its share of the replicas. A cluster
 // calls a broker balanced when no move to it is possible, which is also true of an empty one whose disk is full.
 func describeShare(r *adminv1.Onboarding) string {
-	holds := "has " + plural(int(r.GetReplicas()), "replica", "replicas")
+	holds := "has " + plural.Count(r.GetReplicas(), "replica")
 	obstacles := obstaclesOf(slices.Concat(ops.ShareObstacles(r), r.GetBlockers(), ops.SkippedByOutage(r)))
 	switch {
 	case !r.GetBalanced():

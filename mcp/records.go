@@ -18,6 +18,7 @@ import (
 	"github.com/ister-mq/ister/admin/client"
 	"github.com/ister-mq/ister/admin/records"
 	"github.com/ister-mq/ister/internal/kafkalogin"
+	"github.com/ister-mq/ister/internal/leaf/plural"
 	"github.com/ister-mq/ister/internal/leaf/text"
 )
 
@@ -186,7 +187,7 @@ func readTopic(ctx context.Context, s *Server, in input) (*answer, error) {
 		extent = fmt.Sprintf("at least %d offsets; %s", page.Offsets, unknown)
 	}
 	a := &answer{summary: fmt.Sprintf("%s of %s, of %s",
-		plural(len(out.Records), "record", "records"), out.Topic, extent) + note}
+		plural.Count(len(out.Records), "record"), out.Topic, extent) + note}
 	if page.Unstable > 0 {
 		a.summary += fmt.Sprintf("; an open transaction hides the last %d", page.Unstable)
 	}
@@ -318,7 +319,7 @@ func writeTopic(ctx context.Context, s *Server, in input) (*answer, error) {
 		out.Written = append(out.Written, fmt.Sprintf("%d:%d", r.Partition, r.Offset))
 	}
 	return &answer{
-		body: out, summary: fmt.Sprintf("Wrote %s to %s", plural(len(batch), "record", "records"), out.Topic),
+		body: out, summary: fmt.Sprintf("Wrote %s to %s", plural.Count(len(batch), "record"), out.Topic),
 		next: []step{{"records_read", map[string]any{"name": out.Topic}, "shows the newest records"}},
 	}, nil
 }
@@ -338,7 +339,7 @@ func (s *Server) mayReplaceKeys(in input, topic *adminv1.Topic) error {
 	}
 	now := &effect{
 		what:    map[string]any{"topic": topic.GetName(), "topic_id": topic.GetTopicId(), "keys": len(keys)},
-		summary: fmt.Sprintf("any earlier value of %s in %s is replaced", plural(len(keys), "key", "keys"), topic.GetName()),
+		summary: fmt.Sprintf("any earlier value of %s in %s is replaced", plural.Count(len(keys), "key"), topic.GetName()),
 	}
 	err := s.plans.held(in, in, now, why)
 	if f, ok := errors.AsType[*failure](err); ok && len(mustJSON(f)) > ResultMax {

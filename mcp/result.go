@@ -194,11 +194,3 @@ func shortened(value any, most int) any {
 	}
 	return value
 }
-
-// plural counts things in words.
-func plural(n int, one, many string) string {
-	if n == 1 {
-		return "1 " + one
-	}
-	return fmt.Sprintf("%d %s", n, many)
-}

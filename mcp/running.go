@@ -15,6 +15,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ister-mq/ister/internal/leaf/plural"
 	"github.com/ister-mq/ister/internal/runfile"
 	"github.com/ister-mq/ister/scenarios"
 )
@@ -378,7 +379,7 @@ func statusScenario(ctx context.Context, s *Server, in input) (*answer, error) {
 			}
 		}
 	}
-	a := &answer{body: map[string]any{"runs": rows}, summary: fmt.Sprintf("%s, %d live", plural(len(rows), "run", "runs"), live)}
+	a := &answer{body: map[string]any{"runs": rows}, summary: fmt.Sprintf("%s, %d live", plural.Count(len(rows), "run"), live)}
 	if only != "" && len(rows) == 1 {
 		a.summary = rows[0].RunID + ": " + rows[0].Verdict
 		a.next = nextOfRun(rows[0])
@@ -467,7 +468,7 @@ func reportScenario(_ context.Context, s *Server, in input) (*answer, error) {
 		a.summary += "; " + abridgeTo(out.Change.Summary, 300)
 	}
 	if n := len(r.Skipped); n > 0 {
-		a.summary += ", " + plural(n, "check", "checks") + " skipped"
+		a.summary += ", " + plural.Count(n, "check") + " skipped"
 	}
 	for _, p := range r.Programs {
 		a.summary += "; " + abridgeTo(p.Summary, 300)
@@ -541,7 +542,7 @@ func logsScenario(_ context.Context, s *Server, in input) (*answer, error) {
 	if err := out.read(paths[out.Source], in.text("cursor"), int(in.number("lines"))); err != nil {
 		return nil, err
 	}
-	a := &answer{body: out, summary: fmt.Sprintf("%s of %s", plural(len(out.Lines), "line", "lines"), out.Source)}
+	a := &answer{body: out, summary: fmt.Sprintf("%s of %s", plural.Count(len(out.Lines), "line"), out.Source)}
 	if out.More {
 		a.next = []step{{"scenario_logs", map[string]any{"run_id": r.ID, "source": out.Source, "cursor": out.Cursor}, "go on"}}
 	}

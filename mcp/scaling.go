@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/ister-mq/ister/admin/adminv1"
+	"github.com/ister-mq/ister/internal/leaf/plural"
 )
 
 func scalingTools() []tool {
@@ -50,7 +51,7 @@ func createJoinToken(ctx context.Context, s *Server, in input) (*answer, error) 
 	if err != nil {
 		return nil, err
 	}
-	return message(r, fmt.Sprintf("Join token %s is good for %s; its text is told only now", r.GetInfo().GetId(), plural(int(r.GetInfo().GetUsesLeft()), "broker", "brokers")))
+	return message(r, fmt.Sprintf("Join token %s is good for %s; its text is told only now", r.GetInfo().GetId(), plural.Count(int(r.GetInfo().GetUsesLeft()), "broker")))
 }
 
 func planDecommission(ctx context.Context, s *Server, in input) (*effect, error) {
@@ -109,7 +110,7 @@ func departures(ctx context.Context, s *Server, _ input) (*answer, error) {
 	for _, d := range r.GetDepartures() {
 		blocking = append(blocking, d.GetBlockers()...)
 	}
-	summary := plural(len(r.GetDepartures()), "broker", "brokers") + " on the way out" + obstaclesOf(blocking)
+	summary := plural.Count(len(r.GetDepartures()), "broker") + " on the way out" + obstaclesOf(blocking)
 	if len(blocking) > 0 {
 		return message(r, summary)
 	}

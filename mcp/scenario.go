@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ister-mq/ister/internal/leaf/plural"
 	"github.com/ister-mq/ister/scenarios"
 )
 
@@ -140,12 +141,12 @@ func listScenarios(ctx context.Context, s *Server, in input) (*answer, error) {
 		all[i].Problems = nil // Its title says that it is broken, and scenario_show says how.
 	}
 	if in.text("about") == "" {
-		return &answer{body: map[string]any{"scenarios": all}, summary: plural(len(all), "scenario", "scenarios")}, nil
+		return &answer{body: map[string]any{"scenarios": all}, summary: plural.Count(len(all), "scenario")}, nil
 	}
 	// A search answers with a scenario and its fitting aspects, so a part would be found twice.
 	all = slices.DeleteFunc(all, func(l scenarios.Listed) bool { return l.PartOf != "" })
 	found := s.about(all, in.text("about"))
-	a := &answer{body: map[string]any{"scenarios": found}, summary: plural(len(found), "scenario", "scenarios") + " about that"}
+	a := &answer{body: map[string]any{"scenarios": found}, summary: plural.Count(len(found), "scenario") + " about that"}
 	if ofAProgram.MatchString(in.text("about")) && s.find(programName) != nil {
 		a.summary += "; shipped scenarios judge Ister with their own clients. " + programName +
 			" kills and judges the user's own producer or consumer"
@@ -201,7 +202,7 @@ func planScenario(ctx context.Context, s *Server, in input) (*answer, error) {
 	}
 	return &answer{
 		body:    map[string]any{"scenario": id, "steps": steps, "command": "ister scenario " + strings.Join(append([]string{"run", id}, words...), " ")},
-		summary: fmt.Sprintf("%s of %s, on brokers of its own; nothing was started", plural(len(steps), "step", "steps"), id),
+		summary: fmt.Sprintf("%s of %s, on brokers of its own; nothing was started", plural.Count(len(steps), "step"), id),
 		next:    []step{{"scenario_start", in.given(), "runs them"}},
 	}, nil
 }

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/ister-mq/ister/admin/client"
+	"github.com/ister-mq/ister/internal/leaf/plural"
 	"github.com/ister-mq/ister/internal/leaf/xslices"
 	schemas "github.com/ister-mq/ister/internal/schema"
 )
@@ -133,7 +134,7 @@ func listSchemas(ctx context.Context, s *Server, in input) (*answer, error) {
 		return nil, err
 	}
 	rows := append([]schemaRow{}, xslices.Map(all, rowOfSchema)...)
-	return &answer{body: schemaList{rows}, summary: plural(len(rows), "schema", "schemas")}, nil
+	return &answer{body: schemaList{rows}, summary: plural.Count(len(rows), "schema")}, nil
 }
 
 func getSchema(ctx context.Context, s *Server, in input) (_ *answer, err error) {
@@ -207,7 +208,7 @@ func planSchemaDelete(ctx context.Context, s *Server, in input) (*effect, error)
 	}
 	return &effect{
 		what:    map[string]any{"deletes_from": subject, "versions_hash": hash(versions), "permanent": isPermanent},
-		summary: fmt.Sprintf("%s of %s will be %s", plural(len(versions), "version", "versions"), quotedName(subject), how),
+		summary: fmt.Sprintf("%s of %s will be %s", plural.Count(len(versions), "version"), quotedName(subject), how),
 	}, nil
 }
 
@@ -217,7 +218,7 @@ func deleteSchemas(ctx context.Context, s *Server, in input) (*answer, error) {
 		return nil, err
 	}
 	return &answer{body: deletedVersions{versions},
-		summary: "Deleted " + plural(len(versions), "version", "versions")}, nil
+		summary: "Deleted " + plural.Count(len(versions), "version")}, nil
 }
 
 func (s *Server) subjectSettings(ctx context.Context, subject string) (now subjectSettings, err error) {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/ops"
+	"github.com/ister-mq/ister/internal/leaf/plural"
 	"github.com/ister-mq/ister/internal/leaf/xslices"
 )
 
@@ -114,7 +115,7 @@ func planOnboard(ctx context.Context, s *Server, in input) (*effect, error) {
 	moves := len(r.GetPlan().GetMoves())
 	return &effect{
 		what: map[string]any{"to_node": r.GetNodeId(), "moves": moves}, note: r.GetPlan().GetMoves(), revision: r.GetPlan().GetPlacementRevision(),
-		summary: fmt.Sprintf("%s to node %d", plural(moves, "move", "moves"), r.GetNodeId()) +
+		summary: fmt.Sprintf("%s to node %d", plural.Count(moves, "move"), r.GetNodeId()) +
 			obstaclesOf(r.GetPlan().GetFindings()),
 		loads:   loadsOfPlan(r.GetPlan()),
 		blocked: blockedBy("no batch can be started", r.GetBlockers(), in),
@@ -170,11 +171,11 @@ func planScaleIn(ctx context.Context, s *Server, in input) (*effect, error) {
 		e.summary = fmt.Sprintf("node %d takes no new replicas", r.GetNodeId()) + warningsOf(r.GetWarnings()) +
 			obstaclesOf(unload.GetFindings())
 	case "drain":
-		e.summary = fmt.Sprintf("node %d gives away the lead of %s", r.GetNodeId(), plural(int(r.GetLeaders()), "partition", "partitions"))
+		e.summary = fmt.Sprintf("node %d gives away the lead of %s", r.GetNodeId(), plural.Count(r.GetLeaders(), "partition"))
 	case "advance":
 		e.note = r.GetPlan().GetMoves()
 		e.loads = loadsOfPlan(r.GetPlan())
-		e.summary = fmt.Sprintf("%s away from node %d", plural(len(r.GetPlan().GetMoves()), "move", "moves"), r.GetNodeId())
+		e.summary = fmt.Sprintf("%s away from node %d", plural.Count(len(r.GetPlan().GetMoves()), "move"), r.GetNodeId())
 	case "cancel":
 		e.summary = fmt.Sprintf("node %d is active again", r.GetNodeId())
 	case "remove":

@@ -9,6 +9,7 @@ import (
 	protocol "github.com/mark3labs/mcp-go/mcp"
 	"github.com/mark3labs/mcp-go/server"
 
+	"github.com/ister-mq/ister/internal/leaf/plural"
 	"github.com/ister-mq/ister/internal/leaf/xslices"
 )
 
@@ -141,9 +142,9 @@ func enableToolset(_ context.Context, s *Server, in input) (*answer, error) {
 		rows = append(rows, row)
 	}
 	s.mu.RUnlock()
-	a := &answer{body: map[string]any{"toolsets": rows, "added": added}, summary: fmt.Sprintf("%s, %d on", plural(len(rows), "toolset", "toolsets"), countOn(rows))}
+	a := &answer{body: map[string]any{"toolsets": rows, "added": added}, summary: fmt.Sprintf("%s, %d on", plural.Count(len(rows), "toolset"), countOn(rows))}
 	if name != "" {
-		a.summary = fmt.Sprintf("Toolset %s is on, with %s more", name, plural(len(added), "tool", "tools"))
+		a.summary = fmt.Sprintf("Toolset %s is on, with %s more", name, plural.Count(len(added), "tool"))
 		if isOfSteps(name) {
 			a.next = []step{startPaused(name)}
 		}

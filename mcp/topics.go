@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/ister-mq/ister/admin/adminv1"
+	"github.com/ister-mq/ister/internal/leaf/plural"
 )
 
 var (
@@ -97,7 +98,7 @@ func listTopics(ctx context.Context, s *Server, in input) (*answer, error) {
 			behind++
 		}
 	}
-	return message(r, fmt.Sprintf("%s; %d with offline and %d with under-replicated partitions", plural(len(r.GetTopics()), "topic", "topics"), offline, behind))
+	return message(r, fmt.Sprintf("%s; %d with offline and %d with under-replicated partitions", plural.Count(len(r.GetTopics()), "topic"), offline, behind))
 }
 
 func describeTopic(ctx context.Context, s *Server, in input) (*answer, error) {
@@ -123,12 +124,12 @@ func topicSize(t *adminv1.Topic) string {
 	case 0:
 		return fmt.Sprintf("%d bytes in one copy", size)
 	}
-	return fmt.Sprintf("%d bytes in one copy, without %s of unknown size", size, plural(unknown, "partition", "partitions"))
+	return fmt.Sprintf("%d bytes in one copy, without %s of unknown size", size, plural.Count(unknown, "partition"))
 }
 
 func topicSummary(t *adminv1.Topic) string {
 	return fmt.Sprintf("%s (Kafka name %s): %s, %d wanted replicas, leaders %v, %d offline, %d under-replicated", t.GetName(), t.GetKafkaName(),
-		plural(int(t.GetPartitionCount()), "partition", "partitions"), t.GetReplicationFactor(), t.GetLeaders(), t.GetOfflinePartitions(), t.GetUnderReplicatedPartitions())
+		plural.Count(t.GetPartitionCount(), "partition"), t.GetReplicationFactor(), t.GetLeaders(), t.GetOfflinePartitions(), t.GetUnderReplicatedPartitions())
 }
 
 func createTopic(ctx context.Context, s *Server, in input) (*answer, error) {
@@ -209,7 +210,7 @@ func listNamespaces(ctx context.Context, s *Server, _ input) (*answer, error) {
 	if err != nil {
 		return nil, err
 	}
-	return message(r, plural(len(r.GetNamespaces()), "namespace", "namespaces"))
+	return message(r, plural.Count(len(r.GetNamespaces()), "namespace"))
 }
 
 func createNamespace(ctx context.Context, s *Server, in input) (*answer, error) {

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/ister-mq/ister/admin/adminv1"
+	"github.com/ister-mq/ister/internal/leaf/plural"
 )
 
 // topicChangeTools change topics that are used.
@@ -123,7 +124,7 @@ func planAddPartitions(ctx context.Context, s *Server, in input) (*effect, error
 	had := now.GetTopic().GetPartitionCount()
 	return &effect{
 		what: map[string]any{"topic": in.text("name"), "partitions_now": had, "partitions_after": in.id("partitions")}, revision: revision,
-		summary: fmt.Sprintf("topic %s gets %s more, for ever", in.text("name"), plural(int(in.id("partitions")-had), "partition", "partitions")),
+		summary: fmt.Sprintf("topic %s gets %s more, for ever", in.text("name"), plural.Count(int(in.id("partitions")-had), "partition")),
 	}, nil
 }
 
@@ -204,7 +205,7 @@ func planDeleteRecords(ctx context.Context, s *Server, in input) (*effect, error
 	}
 	// A topic that is written to has other records at each call: how many is a note.
 	return &effect{
-		what: map[string]any{"topic": in.text("name"), "deletes": "records of " + plural(len(r.GetPartitions()), "partition", "partitions")},
+		what: map[string]any{"topic": in.text("name"), "deletes": "records of " + plural.Count(len(r.GetPartitions()), "partition")},
 		note: map[string]any{"records": countDeleted(r)}, revision: revision,
 		summary: fmt.Sprintf("topic %s loses its oldest records: %s", in.text("name"), countDeleted(r)),
 	}, nil
@@ -220,7 +221,7 @@ func countDeleted(r *adminv1.DeleteRecordsResponse) string {
 		records += p.GetLogStartAfter().GetValue() - p.GetLogStartBefore().GetValue()
 	}
 	if silent > 0 {
-		return fmt.Sprintf("%d, and an unknown number in %s that did not answer", records, plural(silent, "partition", "partitions"))
+		return fmt.Sprintf("%d, and an unknown number in %s that did not answer", records, plural.Count(silent, "partition"))
 	}
 	return fmt.Sprint(records)
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ister-mq/ister/internal/leaf/plural"
 	"github.com/ister-mq/ister/scenarios"
 )
 
@@ -90,7 +91,7 @@ func teachScenarios(_ context.Context, s *Server, in input) (*answer, error) {
 	if len(more) > 0 {
 		a.next = append(a.next, step{verbsName, map[string]any{"about": strings.Join(more, " ")}, "more that fit"})
 	}
-	a.body, a.summary = out, a.summary+plural(len(out.Verbs), "verb", "verbs")+"; name others in about"
+	a.body, a.summary = out, a.summary+plural.Count(len(out.Verbs), "verb")+"; name others in about"
 	return a, nil
 }
 

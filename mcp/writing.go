@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/ister-mq/ister/internal/leaf/plural"
 	"github.com/ister-mq/ister/scenarios"
 )
 
@@ -40,7 +41,7 @@ func writeTool() tool {
 // lintFailure lists the problems of a scenario.
 func lintFailure(what string, problems scenarios.Problems) *failure {
 	f := &failure{
-		Code: codeScenarioInvalid, Message: what + " has " + plural(len(problems), "problem", "problems"),
+		Code: codeScenarioInvalid, Message: what + " has " + plural.Count(len(problems), "problem"),
 		Got: abridge(problems[0].Message), Expected: "a scenario without the problems in blockers",
 		Fix: &fix{Tool: verbsName, Args: map[string]any{}, Why: "has the format; with about, the verbs that it names"},
 	}

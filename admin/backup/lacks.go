@@ -5,7 +5,7 @@ import (
 	"regexp"
 	"slices"
 
-	"github.com/dustin/go-humanize/english"
+	"github.com/ister-mq/ister/internal/leaf/plural"
 )
 
 // lacks is what a look at the cluster passed over.
@@ -44,16 +44,16 @@ func (c *Created) noteLacks() {
 	}
 	// A backup of some topics lacks hidden groups and subjects too, since nobody knows which topics they belong to.
 	if n := m.lacks.hiddenTopics; n > 0 {
-		c.Denied = append(c.Denied, english.Plural(n, "topic", "")+" that its maker may not see")
+		c.Denied = append(c.Denied, plural.Count(n, "topic")+" that its maker may not see")
 	}
 	if n := m.lacks.hiddenConfigs; n > 0 {
-		c.Denied = append(c.Denied, "the settings of "+english.Plural(n, "topic", "")+", which its maker may not see")
+		c.Denied = append(c.Denied, "the settings of "+plural.Count(n, "topic")+", which its maker may not see")
 	}
 	if n := m.lacks.hiddenGroups; n > 0 {
-		c.Denied = append(c.Denied, "the positions of "+english.Plural(n, "group", "")+" that its maker may not see")
+		c.Denied = append(c.Denied, "the positions of "+plural.Count(n, "group")+" that its maker may not see")
 	}
 	if n := m.lacks.hiddenSubjects; n > 0 {
-		c.Denied = append(c.Denied, "the schemas of "+english.Plural(n, "subject", "")+" that its maker may not see")
+		c.Denied = append(c.Denied, "the schemas of "+plural.Count(n, "subject")+" that its maker may not see")
 	}
 	tails := m.unknownTails()
 	m.LeftOut = slices.Concat(m.LeftOut, c.Denied, c.Lost, tails, c.Expired, m.lacks.deletedWords())

@@ -15,6 +15,8 @@ import (
 	"github.com/ister-mq/ister/admin/backup"
 	"github.com/ister-mq/ister/admin/client"
 	"github.com/ister-mq/ister/internal/leaf/names"
+	"github.com/ister-mq/ister/internal/leaf/plural"
+	"github.com/ister-mq/ister/internal/leaf/shellword"
 	"github.com/ister-mq/ister/internal/leaf/userinput"
 	"github.com/ister-mq/ister/internal/leaf/xslices"
 )
@@ -95,7 +97,7 @@ func (c *call) withStore(do func(backup.Options) error) error {
 			return
 		}
 		shown = time.Now()
-		line := fmt.Sprintf("%d of %s, %s", p.PartitionsDone, plural(p.Partitions, "partition", "partitions"), size(p.Bytes))
+		line := fmt.Sprintf("%d of %s, %s", p.PartitionsDone, plural.Count(p.Partitions, "partition"), size(p.Bytes))
 		bar.line(line, line+", "+round(time.Since(c.started)).String())
 	}
 	return do(backup.Options{Store: store, Progress: show})
@@ -121,10 +123,7 @@ func (c *call) warnOfAmbiguousACLs(m *backup.Manifest, restored *backup.AccessRe
 		if r.Host != "" {
 			words = append(words, "--from", r.Host)
 		}
-		for i, word := range words {
-			words[i] = "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
-		}
-		_, _ = fmt.Fprintf(c.stderr, "  ister admin acls allow %s\n", strings.Join(words, " "))
+		_, _ = fmt.Fprintf(c.stderr, "  ister admin acls allow %s\n", shellword.Join(words))
 	}
 }
 
@@ -160,8 +159,8 @@ func (c *call) createBackup(o backupOptions) error {
 	}
 	err = c.printPlain(r, func(w io.Writer) {
 		fmt.Fprintf(w, "Backup %s: %s, %s. Copied %s; %s were there already.\n", r.Backup,
-			plural(r.Topics, "topic", "topics"),
-			plural(r.Groups, "consumer group", "consumer groups"), size(r.BytesCopied), size(r.BytesReused))
+			plural.Count(r.Topics, "topic"),
+			plural.Count(r.Groups, "consumer group"), size(r.BytesCopied), size(r.BytesReused))
 		for _, topic := range r.Restoring {
 			fmt.Fprintf(w, "Topic %s is not in it: its restore has not ended.\n", topic)
 		}
@@ -287,7 +286,7 @@ Exit status 4: something is damaged, or the backup was incomplete when it was ma
 					return err
 				}
 				err = c.printPlain(r, func(w io.Writer) {
-					fmt.Fprintf(w, "Backup %s: read %s of %s.\n", r.Backup, size(r.Bytes), plural(r.Partitions, "partition", "partitions"))
+					fmt.Fprintf(w, "Backup %s: read %s of %s.\n", r.Backup, size(r.Bytes), plural.Count(r.Partitions, "partition"))
 					for _, fault := range r.Faults {
 						fmt.Fprintln(w, "  "+fault)
 					}
@@ -423,11 +422,11 @@ func printRestored(w io.Writer, r backup.Restored) {
 			strings.Join(r.ConfigLeftOut, ", "))
 	}
 	if r.Schemas > 0 {
-		fmt.Fprintf(w, "Schemas: %s, with their ids.\n", plural(r.Schemas, "version", "versions"))
+		fmt.Fprintf(w, "Schemas: %s, with their ids.\n", plural.Count(r.Schemas, "version"))
 	}
 	if a := r.Access; a != nil {
-		fmt.Fprintf(w, "Access: %s without a password, %s and %s.\n", plural(a.Users, "user", "users"), plural(a.Rules, "ACL", "ACLs"),
-			plural(a.Quotas, "quota", "quotas"))
+		fmt.Fprintf(w, "Access: %s without a password, %s and %s.\n", plural.Count(a.Users, "user"), plural.Count(a.Rules, "ACL"),
+			plural.Count(a.Quotas, "quota"))
 		if len(a.Kept) > 0 {
 			fmt.Fprintf(w, "These users are there already and stay as they are: %s.\n", strings.Join(a.Kept, ", "))
 		}
@@ -436,7 +435,7 @@ func printRestored(w io.Writer, r backup.Restored) {
 	if r.DryRun {
 		put = "Would put"
 	}
-	fmt.Fprintf(w, "%s %s where they were.\n", put, plural(r.Groups, "consumer group", "consumer groups"))
+	fmt.Fprintf(w, "%s %s where they were.\n", put, plural.Count(r.Groups, "consumer group"))
 	if r.DryRun {
 		fmt.Fprintln(w, "Dry run: nothing was changed.")
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/ister-mq/ister/admin/backup"
 	"github.com/ister-mq/ister/admin/client"
+	"github.com/ister-mq/ister/internal/leaf/plural"
 )
 
 const (
@@ -124,7 +125,7 @@ func (c *call) pruneBackups(o backupOptions, keep int) error {
 	gone, err := backup.PruneSeries(c.context, with, o.topics, keep)
 	if len(gone.Backups)+gone.Chunks > 0 {
 		_, _ = fmt.Fprintf(c.stderr, "Removed %s, %s.\n",
-			plural(len(gone.Backups), "old backup", "old backups"), size(gone.Bytes))
+			plural.Count(len(gone.Backups), "old backup"), size(gone.Bytes))
 	}
 	if gone.Postponed {
 		_, _ = fmt.Fprintln(c.stderr, "Old records stay until the next round: another backup is being made or read.")

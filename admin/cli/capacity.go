@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/ister-mq/ister/admin/capacity"
+	"github.com/ister-mq/ister/internal/leaf/plural"
 	"github.com/ister-mq/ister/internal/leaf/userinput"
 )
 
@@ -208,12 +209,12 @@ func printCapacity(w io.Writer, a planned, load capacity.Load) {
 		fmt.Fprintf(w, "\nNone: no cluster of up to %d such brokers is enough. Each partition has to fit on one broker.\n"+
 			"Plan with more --partitions, a larger --disk or --network, or a shorter --retention.\n", capacity.BrokersMax)
 	}
-	fmt.Fprintf(w, "\nWith %s, this runs out first:\n", plural(a.Brokers, "broker", "brokers"))
+	fmt.Fprintf(w, "\nWith %s, this runs out first:\n", plural.Count(a.Brokers, "broker"))
 	limits := newTable("WHAT", "USED", "ENOUGH FOR")
 	for _, l := range a.Limits {
 		enough := "ten years and more"
 		if l.Months != nil {
-			enough = plural(*l.Months, "month", "months")
+			enough = plural.Count(*l.Months, "month")
 			if *l.Months == 0 {
 				enough = "not enough now"
 			}

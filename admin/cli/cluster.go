@@ -11,6 +11,7 @@ import (
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/client"
 	"github.com/ister-mq/ister/admin/ops"
+	"github.com/ister-mq/ister/internal/leaf/plural"
 )
 
 func (a *app) clusterCommand() *cobra.Command {
@@ -75,7 +76,7 @@ func printStatus(w io.Writer, s *adminv1.GetStatusResponse) {
 	f.add("Answered By", idOrNone(s.GetAnsweredBy()))
 	f.add("Revision", fmt.Sprintf("%d (placement %d)", s.GetRevision(), s.GetPlacementRevision()))
 	f.add("Brokers", fmt.Sprintf("%d, %s active", s.GetBrokers(), knownCount(s.GetActiveBrokers())))
-	f.add("Topics", fmt.Sprintf("%d, %s", s.GetTopics(), plural(int(s.GetPartitions()), "partition", "partitions")))
+	f.add("Topics", fmt.Sprintf("%d, %s", s.GetTopics(), plural.Count(s.GetPartitions(), "partition")))
 	f.add("Offline", knownPartitions(s.GetOfflinePartitions()))
 	f.add("Under-replicated", knownPartitions(s.GetUnderReplicatedPartitions()))
 	if n := s.GetUndersizedPartitions().GetValue(); n > 0 {
@@ -100,7 +101,7 @@ func knownPartitions(n *wrapperspb.Int32Value) string {
 	if n == nil {
 		return "unknown"
 	}
-	return plural(int(n.GetValue()), "partition", "partitions")
+	return plural.Count(n.GetValue(), "partition")
 }
 
 func (a *app) membersCommand() *cobra.Command {

@@ -15,6 +15,7 @@ import (
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/client"
 	"github.com/ister-mq/ister/admin/ops"
+	"github.com/ister-mq/ister/internal/leaf/plural"
 	"github.com/ister-mq/ister/internal/leaf/text"
 )
 
@@ -295,7 +296,7 @@ func (c *call) deleteGroups(prefix string, dryRun bool) error {
 			deleted(w, "group "+shown(g.GetGroupId()), dryRun)
 		}
 		if inUse > 0 {
-			fmt.Fprintf(w, "Left %s with members.\n", plural(inUse, "group", "groups"))
+			fmt.Fprintf(w, "Left %s with members.\n", plural.Count(inUse, "group"))
 		} else if len(gone.GetGroups()) == 0 {
 			fmt.Fprintf(w, "No group id begins with %s.\n", shown(prefix))
 		}

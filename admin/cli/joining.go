@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/ister-mq/ister/admin/adminv1"
+	"github.com/ister-mq/ister/internal/leaf/plural"
 	"github.com/ister-mq/ister/internal/leaf/userinput"
 )
 
@@ -45,7 +46,7 @@ that --join-token-file names.`,
 				return err
 			}
 			if c.output == formatTable {
-				fmt.Fprintf(c.stderr, "Valid for %s until %s.\n", plural(int(r.GetInfo().GetUsesLeft()), "broker", "brokers"), moment(r.GetInfo().GetExpiresAt()))
+				fmt.Fprintf(c.stderr, "Valid for %s until %s.\n", plural.Count(int(r.GetInfo().GetUsesLeft()), "broker"), moment(r.GetInfo().GetExpiresAt()))
 			}
 			return nil
 		}),
@@ -107,7 +108,7 @@ voters are chosen by hand.`,
 				if r.GetWantedVoters() == 0 {
 					fmt.Fprintln(w, "Voters are chosen by hand.")
 				} else {
-					fmt.Fprintf(w, "The controller keeps %s.\n", plural(int(r.GetWantedVoters()), "voter", "voters"))
+					fmt.Fprintf(w, "The controller keeps %s.\n", plural.Count(r.GetWantedVoters(), "voter"))
 				}
 				printFindings(w, r.GetWarnings())
 				fmt.Fprintf(w, "Voters: %s\n", list(r.GetVoters()))

@@ -17,6 +17,7 @@ import (
 	"github.com/ister-mq/ister/admin/kafkaops"
 	"github.com/ister-mq/ister/internal/kafkalogin"
 	"github.com/ister-mq/ister/internal/leaf/flagname"
+	"github.com/ister-mq/ister/internal/leaf/plural"
 	"github.com/ister-mq/ister/internal/leaf/userinput"
 	"github.com/ister-mq/ister/internal/leaf/xslices"
 	"github.com/ister-mq/ister/internal/runfile"
@@ -276,7 +277,7 @@ func (s scaled) print(w io.Writer) {
 		_, _ = fmt.Fprint(verbatim(w), s.Proof.report)
 	}
 	if s.Balance != nil {
-		_, _ = fmt.Fprintf(w, "Moved %s.\n", plural(s.Moved, "partition", "partitions"))
+		_, _ = fmt.Fprintf(w, "Moved %s.\n", plural.Count(s.Moved, "partition"))
 		t := newTable("BROKER", "LEADERS", "REPLICAS", "ALIVE")
 		for _, l := range s.Balance.Brokers {
 			t.row(fmt.Sprint(l.Broker), fmt.Sprint(l.Leaders), fmt.Sprint(l.Replicas), alive(l.Down))

@@ -11,6 +11,7 @@ import (
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/client"
 	"github.com/ister-mq/ister/admin/kafkaops"
+	"github.com/ister-mq/ister/internal/leaf/plural"
 	"github.com/ister-mq/ister/internal/leaf/userinput"
 	"github.com/ister-mq/ister/internal/runfile"
 )
@@ -101,7 +102,7 @@ The moves under way are cancelled, and those that are done stay. Moves of other 
 				} else {
 					_, _ = fmt.Fprintf(w, "Cancelled %s.\n", before.Goal)
 				}
-				_, _ = fmt.Fprintf(w, "Put %s back.\n", plural(len(before.Changed), "config", "configs"))
+				_, _ = fmt.Fprintf(w, "Put %s back.\n", plural.Count(len(before.Changed), "config"))
 			})
 		}),
 	}

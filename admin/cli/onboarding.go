@@ -8,6 +8,7 @@ import (
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/ops"
+	"github.com/ister-mq/ister/internal/leaf/plural"
 )
 
 func (a *app) onboardingCommand() *cobra.Command {
@@ -79,7 +80,7 @@ func maxMovesFlag(c *cobra.Command, value *int32) {
 
 func printOnboarding(w io.Writer, r *adminv1.Onboarding, maxMoves int32) {
 	fmt.Fprintf(w, "Broker %d is %s, with %s and %s.\n", r.GetNodeId(), lower(r.GetState()),
-		plural(int(r.GetReplicas()), "replica", "replicas"), plural(int(r.GetLeaders()), "leader", "leaders"))
+		plural.Count(r.GetReplicas(), "replica"), plural.Count(r.GetLeaders(), "leader"))
 	printFindings(w, r.GetBlockers())
 	// The cluster calls a broker balanced when no move to it is possible, which is also true if its disk is full.
 	obstacles := ops.ShareObstacles(r)

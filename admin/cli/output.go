@@ -220,10 +220,3 @@ func round(d time.Duration) time.Duration {
 	}
 	return d.Round(time.Second)
 }
-
-func plural(n int, one, many string) string {
-	if n == 1 {
-		return "1 " + one
-	}
-	return fmt.Sprintf("%d %s", n, many)
-}

@@ -21,6 +21,7 @@ import (
 	"github.com/ister-mq/ister/admin/perf"
 	"github.com/ister-mq/ister/internal/kafkalogin"
 	"github.com/ister-mq/ister/internal/leaf/flagname"
+	"github.com/ister-mq/ister/internal/leaf/plural"
 	"github.com/ister-mq/ister/internal/leaf/userinput"
 )
 
@@ -206,7 +207,7 @@ func (c *call) perf(o *perfOptions, timeout time.Duration) error {
 func (c *call) measure(ctx context.Context, session *perf.Session, o *perfOptions, say io.Writer) error {
 	o.Partitions, o.ReplicationFactor = session.Shape()
 	_, _ = fmt.Fprintf(say, "topic %s: %s, replication factor %d; %s\n", session.Topic(),
-		plural(o.Partitions, "partition", "partitions"), o.ReplicationFactor, plural(o.Clients, "client", "clients"))
+		plural.Count(o.Partitions, "partition"), o.ReplicationFactor, plural.Count(o.Clients, "client"))
 	progress := func(phase string) func(perf.Result) {
 		return func(r perf.Result) {
 			_, _ = fmt.Fprintf(say, "%s%s  %s\n", phase, throughput(o.Kind, r), latencies(r.Latency))

@@ -13,6 +13,7 @@ import (
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/ops"
+	"github.com/ister-mq/ister/internal/leaf/plural"
 )
 
 // started is what rebalance, unload and move have in common.
@@ -86,12 +87,12 @@ func (s started) print(w io.Writer) {
 }
 
 func planSummary(p *adminv1.Plan) string {
-	words := []string{plural(len(p.GetMoves()), "partition", "partitions")}
+	words := []string{plural.Count(len(p.GetMoves()), "partition")}
 	if n := p.GetReplicaMoves(); n > 0 {
-		words = append(words, plural(int(n), "replica to copy", "replicas to copy"))
+		words = append(words, plural.Phrase(int(n), "replica to copy", "replicas to copy"))
 	}
 	if n := p.GetLeaderMoves(); n > 0 {
-		words = append(words, plural(int(n), "leader change", "leader changes"))
+		words = append(words, plural.Count(int(n), "leader change"))
 	}
 	if p.GetBytesMoved() > 0 || p.GetBytesStored() > 0 {
 		words = append(words, "about "+size(p.GetBytesMoved()))
@@ -224,7 +225,7 @@ func printCertificate(w io.Writer, c *adminv1.DrainCertificate) {
 		f.add("  Drained", "yes, and empty: it can be removed")
 		defer fmt.Fprintf(w, "To take it away for ever: `cluster remove-node %d`\n", c.GetBrokerId())
 	case c.GetDrained():
-		f.add("  Drained", fmt.Sprintf("yes, but %s on it, since no other broker can take over", plural(int(c.GetReplicas()), "replica stays", "replicas stay")))
+		f.add("  Drained", fmt.Sprintf("yes, but %s on it, since no other broker can take over", plural.Phrase(c.GetReplicas(), "replica stays", "replicas stay")))
 		defer fmt.Fprintf(w, "To take it away, start another broker with --join, then run `brokers replace %d --with ADDRESS --wait`.\n", c.GetBrokerId())
 	default:
 		f.add("  Drained", "no")

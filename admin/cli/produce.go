@@ -16,6 +16,7 @@ import (
 	"golang.org/x/term"
 
 	"github.com/ister-mq/ister/admin/records"
+	"github.com/ister-mq/ister/internal/leaf/plural"
 	"github.com/ister-mq/ister/internal/leaf/userinput"
 )
 
@@ -159,10 +160,10 @@ func (c *call) produce(o produceOptions) error {
 	result := produced{Topic: t.topic.GetName(), Skipped: records.skipped}
 	result.Records, _ = d.account()
 	if result.Skipped > 0 {
-		_, _ = fmt.Fprintf(c.stderr, "Skipped %s.\n", plural(result.Skipped, "blank line", "blank lines"))
+		_, _ = fmt.Fprintf(c.stderr, "Skipped %s.\n", plural.Count(result.Skipped, "blank line"))
 	}
 	return c.printPlain(result, func(w io.Writer) {
-		fmt.Fprintf(w, "Wrote %s to %s.\n", plural(result.Records, "record", "records"), t.topic.GetName())
+		fmt.Fprintf(w, "Wrote %s to %s.\n", plural.Count(result.Records, "record"), t.topic.GetName())
 	})
 }
 
@@ -242,7 +243,7 @@ func (c *call) stopped(d *delivery, t target, err error) error {
 		err = interrupt
 	}
 	written, others := d.account()
-	err = fmt.Errorf("stopped after %s acknowledged: %w (%s)", plural(written, "record was", "records were"), err, others)
+	err = fmt.Errorf("stopped after %s acknowledged: %w (%s)", plural.Phrase(written, "record was", "records were"), err, others)
 	switch {
 	case errors.Is(err, userinput.ErrContent):
 		return &usageError{message: err.Error(), advice: "save the input as UTF-8, or keep its bytes with --raw"}

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/ister-mq/ister/admin/records"
+	"github.com/ister-mq/ister/internal/leaf/plural"
 )
 
 // failureGrace is how long records that are on their way may still be acknowledged after another one failed.
@@ -104,9 +105,9 @@ func (d *delivery) account() (acknowledged int, others string) {
 		}
 	}
 	others = fmt.Sprintf("%s sent and not acknowledged, and may or may not be written; the first is %s",
-		plural(len(d.open), "record was", "records were"), first)
+		plural.Phrase(len(d.open), "record was", "records were"), first)
 	if later := d.acknowledged - (first.record - 1); later > 0 {
-		others += fmt.Sprintf(", and %s written", plural(later, "later record was", "later records were"))
+		others += fmt.Sprintf(", and %s written", plural.Phrase(later, "later record was", "later records were"))
 	}
 	return d.acknowledged, others
 }

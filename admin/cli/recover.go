@@ -8,6 +8,7 @@ import (
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/client"
+	"github.com/ister-mq/ister/internal/leaf/plural"
 )
 
 func (a *app) recoverCommand() *cobra.Command {
@@ -75,7 +76,7 @@ func printRecovery(w io.Writer, r *adminv1.RecoverClusterResponse, command strin
 	fmt.Fprintf(w, "Of brokers %s, broker %d has the newest metadata (revision %d). Changes after that are lost.\n",
 		list(r.GetSurvivors()), r.GetNodeId(), r.GetRevision())
 	damaged := len(r.GetDamaged())
-	fmt.Fprintf(w, "%d of %s keep every acknowledged record.\n", int(r.GetPartitions())-damaged, plural(int(r.GetPartitions()), "partition", "partitions"))
+	fmt.Fprintf(w, "%d of %s keep every acknowledged record.\n", int(r.GetPartitions())-damaged, plural.Count(r.GetPartitions(), "partition"))
 	if damaged > 0 {
 		fmt.Fprintln(w)
 		t := newTable("TOPIC", "PARTITION", "WHAT IS LEFT")

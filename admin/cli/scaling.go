@@ -11,6 +11,7 @@ import (
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/client"
+	"github.com/ister-mq/ister/internal/leaf/plural"
 )
 
 func (a *app) addBrokerCommand() *cobra.Command {
@@ -164,7 +165,7 @@ func (c *call) holdings(id int32) string {
 	if b == nil {
 		return ""
 	}
-	return fmt.Sprintf(": it leads %s and holds %s", plural(int(b.GetLeaders()), "partition", "partitions"), plural(int(b.GetReplicas()), "replica", "replicas"))
+	return fmt.Sprintf(": it leads %s and holds %s", plural.Count(b.GetLeaders(), "partition"), plural.Count(b.GetReplicas(), "replica"))
 }
 
 func (a *app) removeBrokersCommand() *cobra.Command {

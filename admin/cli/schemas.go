@@ -16,6 +16,7 @@ import (
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/client"
 	"github.com/ister-mq/ister/internal/leaf/names"
+	"github.com/ister-mq/ister/internal/leaf/plural"
 	"github.com/ister-mq/ister/internal/leaf/text"
 	"github.com/ister-mq/ister/internal/leaf/userinput"
 	"github.com/ister-mq/ister/internal/leaf/xslices"
@@ -162,7 +163,7 @@ type schemaFile struct {
 func (f *schemaFile) addTo(c *cobra.Command) *cobra.Command {
 	c.Args = func(command *cobra.Command, args []string) error {
 		if len(args) != 2 || args[0] == "" {
-			return misuse(command, fmt.Sprintf("got %s, expected SUBJECT and FILE", plural(len(args), "argument", "arguments")),
+			return misuse(command, fmt.Sprintf("got %s, expected SUBJECT and FILE", plural.Count(len(args), "argument")),
 				fmt.Sprintf("give them, such as: %s %s order.avsc", command.CommandPath(), subjectExample))
 		}
 		return nil
@@ -307,7 +308,7 @@ be read and written. A second one with --permanent removes the schemas, unless a
 			return c.printPlain(result, func(w io.Writer) {
 				how := map[bool]string{false: "Soft-deleted", true: "Permanently deleted"}[permanent]
 				_, _ = fmt.Fprintf(w, "%s %s of %s: %s.\n",
-					how, plural(len(versions), "version", "versions"), shown(c.args[0]), list(versions))
+					how, plural.Count(len(versions), "version"), shown(c.args[0]), list(versions))
 			})
 		}),
 	}

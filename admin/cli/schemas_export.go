@@ -16,6 +16,7 @@ import (
 	"github.com/ister-mq/ister/admin/client"
 	"github.com/ister-mq/ister/internal/leaf/atomicfile"
 	"github.com/ister-mq/ister/internal/leaf/certs"
+	"github.com/ister-mq/ister/internal/leaf/plural"
 	"github.com/ister-mq/ister/internal/leaf/text"
 )
 
@@ -100,7 +101,7 @@ With --from they are those of another registry, and no broker is asked.`,
 			if all.Hidden > 0 {
 				return &client.Refusal{
 					Kind: adminv1.Refusal_DENIED, Reason: "NOT_AUTHORIZED",
-					Message: "the export would lack " + plural(all.Hidden, "subject", "subjects") + " that you may not see",
+					Message: "the export would lack " + plural.Count(all.Hidden, "subject") + " that you may not see",
 					Advice:  "run it as a user who may describe all topics",
 				}
 			}
@@ -116,7 +117,7 @@ With --from they are those of another registry, and no broker is asked.`,
 				return c.misuse(err.Error(), "name a file that can be written")
 			}
 			return c.printPlain(map[string]any{"file": c.argument(), "versions": len(all.Versions)}, func(w io.Writer) {
-				_, _ = fmt.Fprintf(w, "Wrote %s to %s.\n", plural(len(all.Versions), "version", "versions"), c.argument())
+				_, _ = fmt.Fprintf(w, "Wrote %s to %s.\n", plural.Count(len(all.Versions), "version"), c.argument())
 			})
 		}),
 	})

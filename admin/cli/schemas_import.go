@@ -12,6 +12,7 @@ import (
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/client"
+	"github.com/ister-mq/ister/internal/leaf/plural"
 	"github.com/ister-mq/ister/internal/leaf/text"
 )
 
@@ -125,7 +126,7 @@ func errRefusedVersions(leftOut []leftOutVersion) error {
 	}
 	return &client.Refusal{
 		Kind: adminv1.Refusal_INVALID, Reason: "INVALID_SCHEMA",
-		Message: "nothing was imported, since Ister refuses " + plural(len(leftOut), "version", "versions") + lines.String(),
+		Message: "nothing was imported, since Ister refuses " + plural.Count(len(leftOut), "version") + lines.String(),
 		Advice: "import the others with --skip-refused; a context takes a cluster of its own, and --from-context; " +
 			"leave a subject with a data contract at its registry, or take its entries out of \"contracts\" in an export",
 	}
@@ -136,7 +137,7 @@ func (r importResult) print(w io.Writer) {
 	if r.DryRun {
 		added, leftOut, mirrored = "Would add", "Would leave out", "Would mirror"
 	}
-	_, _ = fmt.Fprintf(w, "%s %s; the registry had %d already.\n", added, plural(r.Added, "version", "versions"),
+	_, _ = fmt.Fprintf(w, "%s %s; the registry had %d already.\n", added, plural.Count(r.Added, "version"),
 		r.Present)
 	for _, v := range r.LeftOut {
 		_, _ = fmt.Fprintf(w, "%s %s.\n", leftOut, text.Line(v.String()))

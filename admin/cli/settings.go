@@ -15,6 +15,7 @@ import (
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/client"
+	"github.com/ister-mq/ister/internal/leaf/plural"
 )
 
 // askBrokerTimeout bounds one question to one broker.
@@ -156,7 +157,7 @@ func (c *call) printLevels(answers []answer[*adminv1.LogLevel]) error {
 		t.print(w)
 	})
 	if err == nil && silent > 0 {
-		err = fmt.Errorf("%s did not answer", plural(silent, "broker", "brokers"))
+		err = fmt.Errorf("%s did not answer", plural.Count(silent, "broker"))
 	}
 	return err
 }

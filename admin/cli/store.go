@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/ister-mq/ister/admin/adminv1"
+	"github.com/ister-mq/ister/internal/leaf/plural"
 )
 
 // addStore adds the lines of `cluster status` about the remote store, if there is one.
@@ -24,17 +25,17 @@ func (f *fields) addStore(s *adminv1.RemoteStore) {
 		state += fmt.Sprintf(" for %s: %s", time.Duration(s.GetFailingSeconds())*time.Second, s.GetProblem())
 	}
 	if n := int(s.GetDamagedPartitions()); n > 0 {
-		state += "; damaged in " + plural(n, "partition", "partitions")
+		state += "; damaged in " + plural.Count(n, "partition")
 	}
 	f.add("Remote Store", s.GetLocation())
 	f.add("Store State", state)
 	f.add("Stored", fmt.Sprintf("%s of %s; %s on this node wait for upload", size(s.GetStoredBytes()),
-		plural(int(s.GetTieredTopics()), "topic", "topics"), size(s.GetPendingBytes())))
+		plural.Count(s.GetTieredTopics(), "topic"), size(s.GetPendingBytes())))
 }
 
 // addStoreCheck adds the line of a drain certificate about the remote store, if it has one.
 func (f *fields) addStoreCheck(c *adminv1.StoreCheck) {
-	partitions := plural(int(c.GetPartitions()), "partition", "partitions")
+	partitions := plural.Count(c.GetPartitions(), "partition")
 	switch c.GetVerdict() {
 	case adminv1.StoreCheck_COMPLETE:
 		f.add("  Store", fmt.Sprintf("complete: %s of %s", size(c.GetBytes()), partitions))

@@ -15,6 +15,7 @@ import (
 	"github.com/ister-mq/ister/admin/adminv1/adminv1connect"
 	"github.com/ister-mq/ister/admin/client"
 	"github.com/ister-mq/ister/internal/leaf/names"
+	"github.com/ister-mq/ister/internal/leaf/plural"
 )
 
 const (
@@ -197,7 +198,7 @@ func (c *call) restoreFromStore(o storeRestore) error {
 		return err
 	}
 	if o.as != "" && len(topics) > 1 {
-		return c.misuse("--as names one topic, and "+plural(len(topics), "is", "are")+" to be restored",
+		return c.misuse("--as names one topic, and "+plural.Phrase(len(topics), "is", "are")+" to be restored",
 			"give --topic with the id of one")
 	}
 	// A dry run comes first in any case, so that no store is taken over for topics that would be refused.
@@ -335,7 +336,7 @@ To move a store that is not lost, stop the brokers, copy it, and give them the n
 						"only what the disks have would be left.\n"
 				}
 				_, _ = fmt.Fprintf(w, words, r.GetLocation(), size(r.GetStoredBytes()),
-					plural(int(r.GetTieredTopics()), "topic", "topics"))
+					plural.Count(r.GetTieredTopics(), "topic"))
 			})
 		}),
 	}

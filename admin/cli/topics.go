@@ -14,6 +14,7 @@ import (
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/client"
+	"github.com/ister-mq/ister/internal/leaf/plural"
 )
 
 const topicExample = "/default/orders"
@@ -105,7 +106,7 @@ func printCreated(w io.Writer, r *adminv1.CreateTopicResponse, followsOtherClust
 	}
 	fmt.Fprintf(w, "%s %s with %s.\n", verb, t.GetName(), layoutOf(t))
 	if have := replicasOf(t); have < int(t.GetReplicationFactor()) {
-		fmt.Fprintf(w, "It has %s for now; more are added when the cluster grows.\n", plural(have, "replica", "replicas"))
+		fmt.Fprintf(w, "It has %s for now; more are added when the cluster grows.\n", plural.Count(have, "replica"))
 	}
 	isBelowMinISR := func(p *adminv1.Partition) bool { return len(p.GetIsr()) < int(p.GetMinInsyncReplicas()) }
 	if slices.ContainsFunc(t.GetPartitions(), isBelowMinISR) {
@@ -119,7 +120,7 @@ func printCreated(w io.Writer, r *adminv1.CreateTopicResponse, followsOtherClust
 
 func layoutOf(t *adminv1.Topic) string {
 	return fmt.Sprintf("%s and replication factor %d",
-		plural(int(t.GetPartitionCount()), "partition", "partitions"), t.GetReplicationFactor())
+		plural.Count(t.GetPartitionCount(), "partition"), t.GetReplicationFactor())
 }
 
 // existingTopic is the outcome of --if-not-exists for a topic whose creation was refused with exists. It shows the topic

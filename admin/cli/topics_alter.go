@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/ister-mq/ister/admin/adminv1"
+	"github.com/ister-mq/ister/internal/leaf/plural"
 )
 
 func (a *app) topicsAlterCommand() *cobra.Command {
@@ -96,5 +97,5 @@ func printAddedPartitions(w io.Writer, r *adminv1.AddPartitionsResponse) {
 	if r.GetDryRun() {
 		format = "Dry run: %s would have %s; nothing was changed.\n"
 	}
-	fmt.Fprintf(w, format, r.GetTopic().GetName(), plural(int(r.GetTopic().GetPartitionCount()), "partition", "partitions"))
+	fmt.Fprintf(w, format, r.GetTopic().GetName(), plural.Count(int(r.GetTopic().GetPartitionCount()), "partition"))
 }

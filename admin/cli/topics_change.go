@@ -15,6 +15,7 @@ import (
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/client"
+	"github.com/ister-mq/ister/internal/leaf/plural"
 	"github.com/ister-mq/ister/internal/leaf/userinput"
 	"github.com/ister-mq/ister/internal/leaf/xslices"
 )
@@ -47,7 +48,7 @@ running; "cluster operations cancel" takes back what is not done yet.`,
 			if err != nil {
 				return err
 			}
-			what := fmt.Sprintf("%s with %s", request.GetName(), plural(int(request.GetReplicationFactor()), "replica", "replicas"))
+			what := fmt.Sprintf("%s with %s", request.GetName(), plural.Count(request.GetReplicationFactor(), "replica"))
 			return c.follow(what, r, waits, false)
 		}),
 	}
@@ -136,7 +137,7 @@ func unansweredDeletions(r *adminv1.DeleteRecordsResponse) error {
 		return nil
 	}
 	return fmt.Errorf("%s not deleted from: partition %d: %s",
-		plural(len(failed), "partition was", "partitions were"), failed[0].GetPartition(), failed[0].GetError())
+		plural.Phrase(len(failed), "partition was", "partitions were"), failed[0].GetPartition(), failed[0].GetError())
 }
 
 func (a *app) topicsRecoverCommand() *cobra.Command {
@@ -167,7 +168,7 @@ it, without records but those in the remote store. That also works for internal 
 			if left := unrecovered(r); left > 0 && !r.GetDryRun() {
 				return &client.Refusal{
 					Kind: adminv1.Refusal_PRECONDITION, Reason: "UNCLEAN_ELECTION_REFUSED", Subject: request.GetName(),
-					Message: plural(left, "partition has", "partitions have") + " no leader yet",
+					Message: plural.Phrase(left, "partition has", "partitions have") + " no leader yet",
 					Advice:  withoutCopies(request.GetName()),
 				}
 			}

@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/ister-mq/ister/admin/adminv1"
+	"github.com/ister-mq/ister/internal/leaf/plural"
 )
 
 const transactionExample = "billing-1"
@@ -95,7 +96,7 @@ records, and its producer is told so.`,
 						verb = "Would abort"
 					}
 					fmt.Fprintf(w, "%s the transaction of %s in %s.\n", verb,
-						shown(r.GetTransaction().GetTransactionalId()), plural(len(r.GetTransaction().GetPartitions()), "partition", "partitions"))
+						shown(r.GetTransaction().GetTransactionalId()), plural.Count(len(r.GetTransaction().GetPartitions()), "partition"))
 				})
 		}),
 	}

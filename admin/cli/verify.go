@@ -12,6 +12,7 @@ import (
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/ops"
+	"github.com/ister-mq/ister/internal/leaf/plural"
 )
 
 func (a *app) verifyCommand() *cobra.Command {
@@ -82,11 +83,11 @@ func printVerification(w io.Writer, v ops.Verification) {
 	}
 	if m := v.Metadata; m != nil {
 		fmt.Fprintf(w, "Metadata at index %d: the same on %s, different on %d, not known of %d.\n", m.GetIndex(),
-			plural(len(m.GetAgreeing()), "broker", "brokers"), len(m.GetDiffering()), len(m.GetUnknown()))
+			plural.Count(len(m.GetAgreeing()), "broker"), len(m.GetDiffering()), len(m.GetUnknown()))
 	}
 	good := v.Compared - v.Differing - v.Unknown
 	fmt.Fprintf(w, "%s compared, about %s of each replica: %d agree, %d differ, %d unknown.\n",
-		capital(plural(v.Compared, "partition", "partitions")), size(v.Bytes), good, v.Differing, v.Unknown)
+		capital(plural.Count(v.Compared, "partition")), size(v.Bytes), good, v.Differing, v.Unknown)
 	if v.StoredBytes > 0 {
 		fmt.Fprintf(w, "%s were read from the remote store.\n", size(v.StoredBytes))
 	}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/ister-mq/ister/internal/leaf/advice"
+	"github.com/ister-mq/ister/internal/leaf/plural"
 )
 
 const (
@@ -45,7 +46,7 @@ func (j *judge) fills(n Node, free float64) bool {
 // span is a time in words, to the hour.
 func span(d time.Duration) string {
 	if d < 48*time.Hour {
-		return count(int(d.Round(time.Hour).Hours()), "hour")
+		return plural.Count(int(d.Round(time.Hour).Hours()), "hour")
 	}
 	return fmt.Sprintf("%d days", int(d.Hours()/24))
 }

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/ister-mq/ister/internal/leaf/plural"
 )
 
 // objectsNamed bounds the objects that the message of a group names.
@@ -56,7 +58,7 @@ func (f *Finding) join(other Finding) {
 		f.Objects, f.Subjects = append(f.Objects, other.Object), append(f.Subjects, other.Subjects...)
 	}
 	if f.alike != "" {
-		f.Message = fmt.Sprintf("%s %s: %s", count(len(f.Objects), "topic"), f.alike, few(f.Objects))
+		f.Message = fmt.Sprintf("%s %s: %s", plural.Count(len(f.Objects), "topic"), f.alike, few(f.Objects))
 	} else if n := len(f.Objects); isNew && n <= objectsNamed {
 		f.Message += "; " + other.Message
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/internal/leaf/advice"
+	"github.com/ister-mq/ister/internal/leaf/plural"
 	"github.com/ister-mq/ister/internal/leaf/xslices"
 )
 
@@ -143,14 +144,6 @@ func (j *judge) unread(question string) string {
 	}
 	j.found(Unknown, "NOT_READ", object{name: question}, "ask again, or ask another broker with --admin-addr", "%s could not be read: %s", question, why)
 	return "not known"
-}
-
-// count is "1 broker" or "3 brokers".
-func count(n int, what string) string {
-	if n != 1 {
-		what += "s"
-	}
-	return fmt.Sprintf("%d %s", n, what)
 }
 
 // node names the object of a finding, broker is the same in a sentence.
@@ -343,7 +336,7 @@ func (j *judge) voters() string {
 		j.found(Warning, "QUORUM_SMALL", object{name: "voters"}, moreVoters(learners), "only %d of %d brokers vote: if one of them stops, nothing can be changed", total, total+len(learners))
 		learners = nil
 	case total <= 2:
-		j.advise(Info, "QUORUM_SMALL", object{name: "voters"}, do(advice.AddBroker, "add brokers: a quorum of three tolerates one failure"), "%s: if one stops, nothing can be changed", count(total, "voter"))
+		j.advise(Info, "QUORUM_SMALL", object{name: "voters"}, do(advice.AddBroker, "add brokers: a quorum of three tolerates one failure"), "%s: if one stops, nothing can be changed", plural.Count(total, "voter"))
 	}
 	if total%2 == 1 { // one more would not help: an even number survives no more losses
 		learners = nil

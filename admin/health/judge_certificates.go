@@ -3,6 +3,8 @@ package health
 import (
 	"math"
 	"time"
+
+	"github.com/ister-mq/ister/internal/leaf/plural"
 )
 
 // Brokers renew their certificates a month before the end, so one that has less left was not
@@ -44,5 +46,5 @@ func (j *judge) certificates() string {
 }
 
 func days(seconds float64) string {
-	return count(int(max(0, seconds)/(24*60*60)), "day")
+	return plural.Count(int(max(0, seconds)/(24*60*60)), "day")
 }

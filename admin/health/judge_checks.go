@@ -6,6 +6,7 @@ import (
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/internal/leaf/advice"
+	"github.com/ister-mq/ister/internal/leaf/plural"
 )
 
 // isChecked reports whether any broker is of a release that checks itself.
@@ -35,7 +36,7 @@ func (j *judge) selfChecks() string {
 			j.passOn(n, f)
 		}
 	}
-	says := "made by " + count(checked, "broker")
+	says := "made by " + plural.Count(checked, "broker")
 	if older > 0 {
 		says += fmt.Sprintf("; not known of %d of an older release", older)
 	}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/ister-mq/ister/internal/leaf/advice"
+	"github.com/ister-mq/ister/internal/leaf/plural"
 	"github.com/ister-mq/ister/internal/leaf/room"
 	"github.com/ister-mq/ister/internal/leaf/userinput"
 )
@@ -34,9 +35,9 @@ func (j *judge) disk() string {
 	if j.report.DiskFree == nil {
 		return "not known"
 	}
-	says := fmt.Sprintf("at least %.0f %% free on %s", *j.report.DiskFree, count(read, "broker"))
+	says := fmt.Sprintf("at least %.0f %% free on %s", *j.report.DiskFree, plural.Count(read, "broker"))
 	if unknown > 0 {
-		says += fmt.Sprintf("; the growth is not known yet on %s", count(unknown, "broker"))
+		says += fmt.Sprintf("; the growth is not known yet on %s", plural.Count(unknown, "broker"))
 	}
 	return says
 }

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/ister-mq/ister/internal/leaf/advice"
+	"github.com/ister-mq/ister/internal/leaf/plural"
 	"github.com/ister-mq/ister/internal/leaf/text"
 	"github.com/ister-mq/ister/internal/leaf/userinput"
 )
@@ -135,7 +136,7 @@ func (j *judge) deadLetters(n Node) (waiting int) {
 		case series == `ister_share_dead_letters_total{content="without_record"}`:
 			j.found(Info, "DEAD_LETTERS_INCOMPLETE", node(n.ID),
 				"their header __dlq.errors.omitted and the broker's log say why, and where the records were",
-				"%s has written %s without the record since its start", broker(n.ID), count(value, "dead letter"))
+				"%s has written %s without the record since its start", broker(n.ID), plural.Count(value, "dead letter"))
 		}
 	}
 	return waiting
@@ -169,7 +170,7 @@ func (j *judge) lettersWait(n Node, labels map[string]string, records int) {
 	}
 	j.found(Error, "DEAD_LETTERS_WAITING", object{name: "group " + group}, remedy,
 		"share group %q has given up %s at %s, and stalls unless its dead letters are written: %s %s",
-		group, count(records, "record"), broker(n.ID), topic, why)
+		group, plural.Count(records, "record"), broker(n.ID), topic, why)
 }
 
 // fullName is how commands name a topic that Kafka clients know by a name.

@@ -6,6 +6,7 @@ import (
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/internal/leaf/advice"
+	"github.com/ister-mq/ister/internal/leaf/plural"
 	"github.com/ister-mq/ister/internal/leaf/userinput"
 )
 
@@ -83,7 +84,7 @@ func (j *judge) trafficRange() string {
 	says := fmt.Sprintf("brokers carry between %s/s and %s/s",
 		userinput.FormatSize(slices.Min(rates)), userinput.FormatSize(slices.Max(rates)))
 	if unknown := len(j.facts.Balance.GetBrokers()) - len(rates); unknown > 0 {
-		says += "; not known of " + count(unknown, "broker")
+		says += "; not known of " + plural.Count(unknown, "broker")
 	}
 	return says
 }

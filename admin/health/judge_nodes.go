@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/ister-mq/ister/internal/leaf/advice"
+	"github.com/ister-mq/ister/internal/leaf/plural"
 )
 
 // measured calls look for each node that is alive as far as it is known, with its
@@ -50,7 +51,7 @@ func (j *judge) replicas() string {
 			j.found(Warning, "REPLICAS_QUARANTINED", node(n.ID), "its log names the directories; they are kept for a look and may then be removed", "%s set %.0f replica directories aside since it started", broker(n.ID), aside)
 		}
 	})
-	return fmt.Sprintf("%.0f offline, %.0f disk faults on %s", offline, faults, count(read, "broker"))
+	return fmt.Sprintf("%.0f offline, %.0f disk faults on %s", offline, faults, plural.Count(read, "broker"))
 }
 
 // clocks compares what the brokers' answers were dated with the time they were

@@ -10,6 +10,7 @@ import (
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/internal/leaf/advice"
+	"github.com/ister-mq/ister/internal/leaf/plural"
 )
 
 // A broker is slow if it takes slowLeast, and slowFactor times as long as the others. A busy machine slows all its
@@ -60,7 +61,7 @@ func (j *judge) pace() string {
 	if len(compared) == 0 {
 		return "there is nothing to compare"
 	}
-	return fmt.Sprintf("%d of %s much slower than the others", len(slow), count(len(compared), "broker"))
+	return fmt.Sprintf("%d of %s much slower than the others", len(slow), plural.Count(len(compared), "broker"))
 }
 
 // slowBroker names a broker, the part of it to check, and the symptom.

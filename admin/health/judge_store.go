@@ -9,6 +9,7 @@ import (
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/internal/leaf/advice"
+	"github.com/ister-mq/ister/internal/leaf/plural"
 	"github.com/ister-mq/ister/internal/leaf/userinput"
 )
 
@@ -65,13 +66,13 @@ func (j *judge) store() string {
 			}
 			j.advise(Error, "STORE_DAMAGED", node(n.ID), steps,
 				"%s found objects of %s missing or damaged in the remote store, and deletes nothing local of them: %s",
-				broker(n.ID), count(damaged, "partition"), strings.Join(s.GetDamagedSample(), ", "))
+				broker(n.ID), plural.Count(damaged, "partition"), strings.Join(s.GetDamagedSample(), ", "))
 		}
 	}
 	if more > 0 {
 		j.found(Error, "STORE_DAMAGED", object{name: "remote store"},
 			"do what the other findings advise, and ask again for the next ones",
-			"the remote store is damaged in %s, besides those named here", count(more, "more partition"))
+			"the remote store is damaged in %s, besides those named here", plural.Count(more, "more partition"))
 	}
 	j.neverReached(cluster)
 	if stuck := cluster.GetStuckPurges(); len(stuck) > 0 {
@@ -80,8 +81,8 @@ func (j *judge) store() string {
 			"objects of deleted topics are still in the remote store, under %s", strings.Join(stuck, ", "))
 	}
 	return fmt.Sprintf("%s has %s of %s; reached by %d of %s", cluster.GetLocation(),
-		userinput.FormatSize(cluster.GetStoredBytes()), count(int(cluster.GetTieredTopics()), "topic"),
-		reached, count(asked, "broker"))
+		userinput.FormatSize(cluster.GetStoredBytes()), plural.Count(cluster.GetTieredTopics(), "topic"),
+		reached, plural.Count(asked, "broker"))
 }
 
 // storeFails tells of a broker whose requests fail: why, what waits, and how long its disk can take that.
@@ -180,7 +181,7 @@ func lasts(seconds float64) string {
 	case seconds > (365 * 24 * time.Hour).Seconds():
 		return "more than a year"
 	case seconds < (2 * time.Hour).Seconds():
-		return "about " + count(int(seconds/60), "minute")
+		return "about " + plural.Count(int(seconds/60), "minute")
 	}
 	return "about " + span(time.Duration(seconds)*time.Second)
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/internal/leaf/advice"
+	"github.com/ister-mq/ister/internal/leaf/plural"
 	"github.com/ister-mq/ister/internal/leaf/xslices"
 )
 
@@ -79,7 +80,7 @@ func (j *judge) topic(t *adminv1.Topic) {
 		steps = j.orHomes(t, advice.Say("wait while the replicas catch up"),
 			advice.Do(advice.StartBroker, "if it stays so, start the brokers that hold them").If("it stays so"))
 	case t.GetUndersizedPartitions() > 0 && j.facts.Brokers != nil && len(staying) < wanted:
-		f.Code, f.Severity, f.alike = "TOO_FEW_BROKERS", Info, fmt.Sprintf("have replication factor %d, and the cluster has only %s", wanted, count(len(staying), "broker"))
+		f.Code, f.Severity, f.alike = "TOO_FEW_BROKERS", Info, fmt.Sprintf("have replication factor %d, and the cluster has only %s", wanted, plural.Count(len(staying), "broker"))
 		f.Message = name + " has" + strings.TrimPrefix(f.alike, "have")
 		steps = do(advice.AddBroker, "add brokers: the replicas follow by themselves")
 	case t.GetUndersizedPartitions() > 0:
@@ -92,7 +93,7 @@ func (j *judge) topic(t *adminv1.Topic) {
 	case wanted < internalReplicas && slices.Contains(internalTopics, name) &&
 		xslices.Count(staying, isActive) >= internalReplicas:
 		f.Code, f.Severity = "INTERNAL_TOPIC_FEW_REPLICAS", Info
-		f.Message = fmt.Sprintf("%s has %s, and there are brokers for %d", name, count(wanted, "replica"), internalReplicas)
+		f.Message = fmt.Sprintf("%s has %s, and there are brokers for %d", name, plural.Count(wanted, "replica"), internalReplicas)
 		steps = advice.Advice{advice.Run("%s, unless brokers are about to leave",
 			"topics", "set-replication", name, fmt.Sprint(internalReplicas), "--wait").If("no broker is about to leave")}
 	default:

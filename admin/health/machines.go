@@ -8,6 +8,7 @@ import (
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/client"
+	"github.com/ister-mq/ister/internal/leaf/plural"
 )
 
 // A pod may be on another machine after each start, so the metadata does not have machines. Each broker names its own
@@ -62,9 +63,9 @@ func (j *judge) machines() string {
 	case j.facts.Unread["machines"] != "":
 		return j.unread("machines")
 	case unnamed > 0:
-		return fmt.Sprintf("%d; not known for %s", len(byMachine), count(unnamed, "broker"))
+		return fmt.Sprintf("%d; not known for %s", len(byMachine), plural.Count(unnamed, "broker"))
 	}
-	return fmt.Sprintf("%d for %s", len(byMachine), count(len(j.facts.Brokers), "broker"))
+	return fmt.Sprintf("%d for %s", len(byMachine), plural.Count(len(j.facts.Brokers), "broker"))
 }
 
 func (j *judge) machine(name string, brokers []int32) {
@@ -94,6 +95,6 @@ func (j *judge) machine(name string, brokers []int32) {
 	}
 	if partitions > 0 {
 		j.found(Warning, code, about, remedy, "the brokers %v share the machine %s, and have all replicas of %s of %s",
-			brokers, name, count(partitions, "partition"), few(topics))
+			brokers, name, plural.Count(partitions, "partition"), few(topics))
 	}
 }

@@ -4,10 +4,9 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/dustin/go-humanize/english"
-
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/client"
+	"github.com/ister-mq/ister/internal/leaf/plural"
 	"github.com/ister-mq/ister/internal/leaf/xslices"
 )
 
@@ -45,7 +44,7 @@ func Verified(r *adminv1.VerifyReplicasResponse) Verification {
 
 // Err is nil only if everything was compared, and is the same. A difference is a fault of the cluster.
 func (v Verification) Err() error {
-	partitions := func(n int) string { return english.Plural(n, "partition", "") }
+	partitions := func(n int) string { return plural.Count(n, "partition") }
 	switch forked := v.Metadata.GetDiffering(); {
 	case v.Differing > 0:
 		return &client.Refusal{
@@ -56,7 +55,7 @@ func (v Verification) Err() error {
 	case len(forked) > 0:
 		return &client.Refusal{
 			Kind: adminv1.Refusal_INTERNAL, Reason: "METADATA_DIFFERS",
-			Message: fmt.Sprintf("the metadata of %s differs: %v", english.Plural(len(forked), "broker", ""), forked),
+			Message: fmt.Sprintf("the metadata of %s differs: %v", plural.Count(len(forked), "broker"), forked),
 			Advice:  "see above what to do, then verify again",
 		}
 	case v.Unknown > 0:

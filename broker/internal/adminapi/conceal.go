@@ -3,11 +3,10 @@ package adminapi
 import (
 	"slices"
 
-	"github.com/dustin/go-humanize/english"
-
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/broker/internal/access"
 	"github.com/ister-mq/ister/internal/leaf/names"
+	"github.com/ister-mq/ister/internal/leaf/plural"
 )
 
 // codeTopicsHidden is the code of the finding that a verification leaves topics out.
@@ -104,7 +103,7 @@ func (v viewer) concealChecks(r *adminv1.VerifyReplicasResponse) {
 	if hidden := all - len(r.GetPartitions()); hidden > 0 {
 		r.Findings = append(r.Findings, &adminv1.Finding{
 			Code: codeTopicsHidden, Severity: adminv1.Finding_INFO, Count: int32(hidden),
-			Message: "the result lacks " + english.Plural(hidden, "partition", "") + " of topics hidden from you",
+			Message: "the result lacks " + plural.Count(hidden, "partition") + " of topics hidden from you",
 			Remedy:  "verify as a user who may describe every topic",
 		})
 	}

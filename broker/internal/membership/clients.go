@@ -8,6 +8,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/refusal"
+	"github.com/ister-mq/ister/internal/leaf/plural"
 	"github.com/ister-mq/ister/internal/leaf/text"
 )
 
@@ -74,7 +75,7 @@ func (c *Clients) Warning(node model.NodeID) refusal.Findings {
 			names = append(names, fmt.Sprintf("%q at %s", text.Decode(one.ID), one.Address))
 		}
 	}
-	message := fmt.Sprintf("node %d still has %s: %s", node, count(c.Count, "client connection"),
+	message := fmt.Sprintf("node %d still has %s: %s", node, plural.Count(c.Count, "client connection"),
 		strings.Join(names, ", "))
 	if more := c.Count - len(names); more > 0 {
 		message += fmt.Sprintf(" and %d more", more)

@@ -6,6 +6,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/refusal"
+	"github.com/ister-mq/ister/internal/leaf/plural"
 	"github.com/ister-mq/ister/internal/leaf/xslices"
 )
 
@@ -40,7 +41,7 @@ func demotionWarnings(e Evidence, node model.NodeID) (out refusal.Findings) {
 	if _, lasts := succession(e, node); !lasts {
 		out.Add(refusal.SeverityWarning, DemotionTemporary, refusal.OfNode(node),
 			fmt.Sprintf("the controller keeps %s and no other broker can vote, so it will promote node %d again",
-				count(e.Image.Voters, "voter"), node),
+				plural.Count(e.Image.Voters, "voter"), node),
 			"add a broker, or run `cluster voters set 0` to choose the voters yourself; then repeat the demotion")
 	}
 	return out

@@ -9,6 +9,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/placement"
 	"github.com/ister-mq/ister/broker/internal/refusal"
+	"github.com/ister-mq/ister/internal/leaf/plural"
 )
 
 const (
@@ -145,7 +146,7 @@ func (l *list) some(im *metadata.Image, s refusal.Severity, meant func(*metadata
 	name(&f, im, meant)
 	if f.Count > 0 {
 		f.Code, f.Severity, f.Object, f.Remedy = code, s, "cluster", remedy
-		f.Message = fmt.Sprintf("the cluster has %s %s", count(f.Count, "partition"), what)
+		f.Message = fmt.Sprintf("the cluster has %s %s", plural.Count(f.Count, "partition"), what)
 		l.findings = append(l.findings, f)
 	}
 }

@@ -55,20 +55,6 @@ func name(f *refusal.Finding, im *metadata.Image, meant func(*metadata.Partition
 	}
 }
 
-func count(n int, what string) string {
-	if n == 1 {
-		return "1 " + what
-	}
-	return fmt.Sprintf("%d %ss", n, what)
-}
-
-func countCopies(n int) string {
-	if n == 1 {
-		return "1 copy"
-	}
-	return fmt.Sprintf("%d copies", n)
-}
-
 // distinct drops findings that repeat an earlier finding about the same object.
 func distinct(all []refusal.Finding) []refusal.Finding {
 	type about struct {

@@ -9,6 +9,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/placement"
 	"github.com/ister-mq/ister/broker/internal/refusal"
+	"github.com/ister-mq/ister/internal/leaf/plural"
 )
 
 // Change is a change of the cluster's members that can be judged before it is made.
@@ -189,7 +190,7 @@ func (l *list) restarts(e Evidence, nodes []model.NodeID) {
 	if l.knowQuorum(e.Quorum) {
 		live, total := l.knowVoters(e.Quorum)
 		if total > 1 && live-1 < quorum(total) {
-			l.block(refusal.QuorumAtRisk, theQuorum, fmt.Sprintf("%d of %s are alive: while one restarts, nothing can be changed and nobody elected", live, count(total, "voter")),
+			l.block(refusal.QuorumAtRisk, theQuorum, fmt.Sprintf("%d of %s are alive: while one restarts, nothing can be changed and nobody elected", live, plural.Count(total, "voter")),
 				"bring back the voters that do not answer, or promote another node first")
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/refusal"
+	"github.com/ister-mq/ister/internal/leaf/plural"
 	"github.com/ister-mq/ister/internal/leaf/xslices"
 )
 
@@ -166,7 +167,7 @@ func (l *list) keepQuorum(q QuorumView, leaving []model.NodeID) {
 		l.block(refusal.LastVoter, theQuorum, "every voter would leave", promote)
 	case live < quorum(left):
 		l.block(refusal.QuorumAtRisk, theQuorum,
-			fmt.Sprintf("%d of the %s left would be alive, %d are needed to commit", live, count(left, "voter"), quorum(left)),
+			fmt.Sprintf("%d of the %s left would be alive, %d are needed to commit", live, plural.Count(left, "voter"), quorum(left)),
 			"bring back the voters that do not answer, or "+promote)
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/placement"
 	"github.com/ister-mq/ister/broker/internal/refusal"
 	steps "github.com/ister-mq/ister/internal/leaf/advice"
+	"github.com/ister-mq/ister/internal/leaf/plural"
 	"github.com/ister-mq/ister/internal/leaf/text"
 	"github.com/ister-mq/ister/internal/leaf/xslices"
 )
@@ -130,7 +131,7 @@ func (l *list) homes(im *metadata.Image, leaving []model.NodeID, grow advice) {
 			}
 			l.advise(refusal.InvalidReplicas, refusal.OfTopic(t.Name),
 				fmt.Sprintf("topic %s wants %s and %s would be left that can hold them",
-					t.Name, count(max(t.DesiredReplicas, needed), "replica"), count(left, "node")), remedy)
+					t.Name, plural.Count(max(t.DesiredReplicas, needed), "replica"), plural.Count(left, "node")), remedy)
 			break
 		}
 	}
@@ -163,11 +164,11 @@ func (l *list) removeHoldings(im *metadata.Image, node model.NodeID, unload advi
 	object := refusal.OfNode(node)
 	c := CertificateOf(im, node)
 	if c.Replicas > 0 {
-		f := l.advise(refusal.NodeHoldsReplicas, object, fmt.Sprintf("node %d holds %s of %s", node, count(c.Replicas, "replica"), heldTopics(im, node)), unload)
+		f := l.advise(refusal.NodeHoldsReplicas, object, fmt.Sprintf("node %d holds %s of %s", node, plural.Count(c.Replicas, "replica"), heldTopics(im, node)), unload)
 		name(f, im, func(p *metadata.Partition) bool { return model.HasNode(p.Replicas, node) })
 	}
 	if c.Leaders > 0 {
-		f := l.advise(refusal.NodeHoldsLeaders, object, fmt.Sprintf("node %d leads %s", node, count(c.Leaders, "partition")), unload)
+		f := l.advise(refusal.NodeHoldsLeaders, object, fmt.Sprintf("node %d leads %s", node, plural.Count(c.Leaders, "partition")), unload)
 		name(f, im, func(p *metadata.Partition) bool { return p.Leader == node })
 	}
 	for _, o := range im.LiveOperations() {
@@ -183,7 +184,7 @@ func (l *list) removeHoldings(im *metadata.Image, node model.NodeID, unload advi
 		}
 	}
 	if c.Retiring > 0 && im.Unfenced(node) {
-		l.block(refusal.NodeHoldsReplicas, object, fmt.Sprintf("node %d has not confirmed to have given up %s", node, countCopies(c.Retiring)), "wait a moment and repeat")
+		l.block(refusal.NodeHoldsReplicas, object, fmt.Sprintf("node %d has not confirmed to have given up %s", node, plural.Count(c.Retiring, "copy")), "wait a moment and repeat")
 	}
 }
 
@@ -230,7 +231,7 @@ func (l *list) racks(im *metadata.Image, leaving func(model.NodeID) bool) {
 			last, isLost := xslices.Find(moving, func(n *metadata.Node) bool { return !after[n.Rack] })
 			if isLost && len(after) < racks {
 				l.findings.Advise(refusal.SeverityError, refusal.NoPlacement, refusal.OfTopic(t.Name),
-					fmt.Sprintf("the replicas of topic %s are in %s, and the brokers left are in %d", t.Name, count(racks, "rack"), len(after)),
+					fmt.Sprintf("the replicas of topic %s are in %s, and the brokers left are in %d", t.Name, plural.Count(racks, "rack"), len(after)),
 					rackAdvice(im, last, leaving))
 				break
 			}

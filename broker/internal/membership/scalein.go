@@ -8,6 +8,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/placement"
 	"github.com/ister-mq/ister/broker/internal/refusal"
 	steps "github.com/ister-mq/ister/internal/leaf/advice"
+	"github.com/ister-mq/ister/internal/leaf/plural"
 )
 
 // A node is scaled in by stages, each a command of a person:
@@ -109,7 +110,7 @@ func (l *list) target(e Evidence, n *metadata.Node, out *ScaleIn) {
 	default:
 		out.OnDisk = &r.Replicas
 		if c := out.Certificate; r.Replicas > 0 && c.Replicas == 0 && c.Retiring == 0 {
-			l.block(refusal.NodeHoldsReplicas, object, fmt.Sprintf("node %d still has %s on its disk that the metadata does not list", n.ID, count(r.Replicas, "replica")), "wait until it has deleted them").Count = r.Replicas
+			l.block(refusal.NodeHoldsReplicas, object, fmt.Sprintf("node %d still has %s on its disk that the metadata does not list", n.ID, plural.Count(r.Replicas, "replica")), "wait until it has deleted them").Count = r.Replicas
 		}
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/placement"
 	"github.com/ister-mq/ister/broker/internal/refusal"
+	"github.com/ister-mq/ister/internal/leaf/plural"
 	"github.com/ister-mq/ister/internal/leaf/xslices"
 )
 
@@ -63,7 +64,7 @@ func (r StageRequest) batch(key string, now placement.Plan, shown *ShownBatch, p
 	if r.Revision != 0 {
 		if shown == nil || shown.MaxMoves != r.MaxMoves || shown.Plan.PlacementRevision != r.Revision || r.Revision != now.PlacementRevision {
 			return StageAction{}, refusal.New(refusal.StaleRevision, refusal.OfNode(r.Node),
-				fmt.Sprintf("the placement is at revision %d, and no plan of at most %s was shown at revision %d", now.PlacementRevision, count(r.MaxMoves, "move"), r.Revision),
+				fmt.Sprintf("the placement is at revision %d, and no plan of at most %s was shown at revision %d", now.PlacementRevision, plural.Count(r.MaxMoves, "move"), r.Revision),
 				fmt.Sprintf("plan again: `%s --node-id %d --max-moves %d`", planAgain, r.Node, r.MaxMoves))
 		}
 		plan = shown.Plan

@@ -6,6 +6,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/refusal"
+	"github.com/ister-mq/ister/internal/leaf/plural"
 )
 
 // StoreCheck says whether the remote store has every object that the manifests of a node's partitions list. A partition
@@ -46,7 +47,7 @@ func StoredPartitions(im *metadata.Image, node model.NodeID) []model.Partition {
 // Damage says what the store lacks, in a sentence.
 func (c *StoreCheck) Damage() string {
 	return fmt.Sprintf("the remote store lacks records of %s (%s: %s)",
-		count(c.Damaged, "partition"), c.Sample[0], c.Fault)
+		plural.Count(c.Damaged, "partition"), c.Sample[0], c.Fault)
 }
 
 // Blockers keep a node from giving up its replicas while the store is damaged. This is the only check in which an

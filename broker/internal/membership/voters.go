@@ -9,6 +9,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/refusal"
+	"github.com/ister-mq/ister/internal/leaf/plural"
 	"github.com/ister-mq/ister/internal/leaf/xslices"
 )
 
@@ -184,7 +185,7 @@ func moreVoters(wanted, brokers int) string {
 		return keep
 	}
 	add := fmt.Sprintf("for three voters, start %s with --join and run `brokers add ADDRESS --wait`",
-		count(votersSafe-brokers, "more broker"))
+		plural.Count(votersSafe-brokers, "more broker"))
 	if wanted == 1 {
 		add += "; " + keep
 	}
@@ -198,7 +199,7 @@ func SmallQuorum(e Evidence) refusal.Findings {
 	if voters := len(e.Quorum.Voters); voters > 0 && voters < votersSafe {
 		brokers := voters + len(nodesOf(e.Image, e.Quorum.Learners, mayVote))
 		out.Add(refusal.SeverityWarning, QuorumSmall, theQuorum,
-			fmt.Sprintf("the cluster has %s: %s", count(voters, "voter"), noSpareVoter),
+			fmt.Sprintf("the cluster has %s: %s", plural.Count(voters, "voter"), noSpareVoter),
 			moreVoters(e.Image.Voters, brokers))
 	}
 	return out
@@ -210,7 +211,7 @@ func WantedVotersWarnings(wanted int) refusal.Findings {
 	var out refusal.Findings
 	if wanted > 0 && wanted < votersSafe {
 		out.Add(refusal.SeverityWarning, QuorumSmall, theQuorum,
-			fmt.Sprintf("the controller keeps only %s from now on: %s", count(wanted, "voter"), noSpareVoter),
+			fmt.Sprintf("the controller keeps only %s from now on: %s", plural.Count(wanted, "voter"), noSpareVoter),
 			moreVoters(wanted, votersSafe))
 	}
 	return out

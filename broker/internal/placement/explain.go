@@ -7,6 +7,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/placement/tuning"
 	"github.com/ister-mq/ister/broker/internal/refusal"
+	"github.com/ister-mq/ister/internal/leaf/plural"
 )
 
 // Reason says why a move is in a plan, and why its new replica goes to no other node.
@@ -92,7 +93,7 @@ func (s *state) why(plan Plan, p *part, m *metadata.Move, before *state) string 
 	case plan.Kind == metadata.OpMoveTopic:
 		return "it was asked for"
 	case plan.Kind == metadata.OpHeal || plan.Kind == metadata.OpResize:
-		return fmt.Sprintf("the partition has %s and is to have %d", count(len(m.From), "replica", "replicas"), len(m.To))
+		return fmt.Sprintf("the partition has %s and is to have %d", plural.Count(len(m.From), "replica"), len(m.To))
 	}
 	goal, isKnown := plan.Goals[p.ID]
 	if !isKnown {
@@ -160,7 +161,7 @@ func (s *state) whyNot(p *part, in model.NodeID, n *node) string {
 		return fmt.Sprintf("it would receive %s, and node %d receives %s after the plan",
 			perSecond(n.load[trafficIn]+p.load[trafficIn]), in, perSecond(chosen.load[trafficIn]))
 	case n.replicas() >= chosen.replicas():
-		return fmt.Sprintf("it would hold %s, and node %d holds %d after the plan", count(n.replicas()+1, "replica", "replicas"), in, chosen.replicas())
+		return fmt.Sprintf("it would hold %s, and node %d holds %d after the plan", plural.Count(n.replicas()+1, "replica"), in, chosen.replicas())
 	}
 	return fmt.Sprintf("it could take it as well; node %d evens out the topic or moves fewer bytes", in)
 }

@@ -1,6 +1,9 @@
 package placement
 
-import "github.com/ister-mq/ister/broker/internal/placement/tuning"
+import (
+	"github.com/ister-mq/ister/broker/internal/placement/tuning"
+	"github.com/ister-mq/ister/internal/leaf/plural"
+)
 
 // countsGoal gives each node the same number of replicas, and then of leaders.
 var countsGoal = goal{
@@ -9,9 +12,9 @@ var countsGoal = goal{
 	figures: func(s *state, st step) string {
 		switch {
 		case s.isDownhill(st, replicaCount):
-			return st.contrast("holds", count(st.from.replicas(), "replica", "replicas"), st.to.replicas())
+			return st.contrast("holds", plural.Count(st.from.replicas(), "replica"), st.to.replicas())
 		case s.isDownhill(st, leaderCount):
-			return st.contrast("leads", count(st.from.leaders(), "partition", "partitions"), st.to.leaders())
+			return st.contrast("leads", plural.Count(st.from.leaders(), "partition"), st.to.leaders())
 		}
 		return ""
 	},

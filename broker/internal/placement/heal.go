@@ -6,6 +6,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/refusal"
+	"github.com/ister-mq/ister/internal/leaf/plural"
 	"github.com/ister-mq/ister/internal/leaf/xslices"
 )
 
@@ -33,13 +34,13 @@ func Heal(w World) (Plan, error) {
 		}
 		if offline > 0 {
 			s.find(refusal.NotInSync, SeverityWarning, refusal.OfTopic(t.Name),
-				fmt.Sprintf("%s offline and cannot be copied", count(offline, "partition is", "partitions are")),
+				fmt.Sprintf("%s offline and cannot be copied", plural.Phrase(offline, "partition is", "partitions are")),
 				"bring back a node that was in sync")
 		}
 		if short > 0 {
 			s.find(refusal.NoPlacement, SeverityWarning, refusal.OfTopic(t.Name),
-				fmt.Sprintf("%s fewer than the desired %s: %s", count(short, "partition has", "partitions have"),
-					count(t.DesiredReplicas, "replica", "replicas"), s.homesLeft(model.NoNode)),
+				fmt.Sprintf("%s fewer than the desired %s: %s", plural.Phrase(short, "partition has", "partitions have"),
+					plural.Count(t.DesiredReplicas, "replica"), s.homesLeft(model.NoNode)),
 				"add or activate a node")
 		}
 	})

@@ -6,6 +6,7 @@ import (
 
 	"github.com/ister-mq/ister/broker/internal/placement/tuning"
 	"github.com/ister-mq/ister/broker/internal/refusal"
+	"github.com/ister-mq/ister/internal/leaf/plural"
 )
 
 // kind is a kind of load. Every replica carries the first four, and only the leader carries the rest.
@@ -105,7 +106,7 @@ func (s *state) explainGuesses() {
 	if s.isTrafficGuessed {
 		s.find(refusal.UnknownHealth, SeverityInfo, wholeCluster,
 			fmt.Sprintf("the traffic of %s is not known yet, and is estimated",
-				count(len(s.world.Unmeasured), "partition", "partitions")),
+				plural.Count(len(s.world.Unmeasured), "partition")),
 			"plan again in a minute")
 	}
 }

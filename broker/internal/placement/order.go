@@ -3,12 +3,12 @@ package placement
 import (
 	"fmt"
 	"slices"
-	"strconv"
 
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/placement/tuning"
 	"github.com/ister-mq/ister/broker/internal/refusal"
+	"github.com/ister-mq/ister/internal/leaf/plural"
 	"github.com/ister-mq/ister/internal/leaf/xslices"
 )
 
@@ -19,7 +19,7 @@ func (s *state) plan(kind metadata.OperationKind, subject string, about model.No
 	chosen := s.sequence(changed, order, maxMoves)
 	if cut := len(changed) - len(chosen); cut > 0 {
 		s.find(PlanTruncated, SeverityInfo, wholeCluster,
-			fmt.Sprintf("%s left for another plan, since at most %d were asked for", count(cut, "move is", "moves are"), maxMoves),
+			fmt.Sprintf("%s left for another plan, since at most %d were asked for", plural.Phrase(cut, "move is", "moves are"), maxMoves),
 			"plan again when these have finished")
 	}
 	plan := Plan{
@@ -147,18 +147,3 @@ func (s *state) eachTopic(visit func(*metadata.Topic, []*part)) {
 }
 
 func object(n model.NodeID) string { return "node " + n.String() }
-
-// count says "1 thing" or "n things".
-func count(n int, one, many string) string {
-	if n == 1 {
-		return "1 " + one
-	}
-	return strconv.Itoa(n) + " " + many
-}
-
-func verb(n int, one, many string) string {
-	if n == 1 {
-		return one
-	}
-	return many
-}

@@ -8,6 +8,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/placement/tuning"
 	"github.com/ister-mq/ister/broker/internal/refusal"
+	"github.com/ister-mq/ister/internal/leaf/plural"
 	"github.com/ister-mq/ister/internal/leaf/xslices"
 )
 
@@ -113,12 +114,12 @@ func (s *state) explainSkipped() {
 		}
 		if offline > 0 {
 			s.find(refusal.NotInSync, SeverityWarning, refusal.OfTopic(t.Name),
-				fmt.Sprintf("%s offline and not moved", count(offline, "partition is", "partitions are")),
+				fmt.Sprintf("%s offline and not moved", plural.Phrase(offline, "partition is", "partitions are")),
 				"bring back a node that was in sync")
 		}
 		if endangered > 0 {
 			s.find(refusal.MinISRAtRisk, SeverityWarning, refusal.OfTopic(t.Name),
-				fmt.Sprintf("%s at min ISR and out of sync on %s, and not moved now", count(endangered, "partition is", "partitions are"), named(behind)),
+				fmt.Sprintf("%s at min ISR and out of sync on %s, and not moved now", plural.Phrase(endangered, "partition is", "partitions are"), named(behind)),
 				fmt.Sprintf("bring back or unload %s, then plan again", named(behind)))
 		}
 	})

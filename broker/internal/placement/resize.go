@@ -8,6 +8,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/refusal"
+	"github.com/ister-mq/ister/internal/leaf/plural"
 )
 
 // Resize plans to give each partition of a topic this many replicas. New ones go where Heal
@@ -55,15 +56,15 @@ func Resize(w World, topic model.TopicName, replicas int, options Options) (Plan
 	}
 	if busy > 0 {
 		s.find(refusal.OperationConflict, SeverityError, object,
-			fmt.Sprintf("an operation under way changes %s", count(busy, "partition", "partitions")), "wait for it, or cancel it: `cluster operations list`")
+			fmt.Sprintf("an operation under way changes %s", plural.Count(busy, "partition")), "wait for it, or cancel it: `cluster operations list`")
 	}
 	if offline > 0 {
 		s.find(refusal.NotInSync, SeverityError, object,
-			fmt.Sprintf("%s offline: no replica in sync is alive", count(offline, "partition is", "partitions are")), "bring back a node that was in sync")
+			fmt.Sprintf("%s offline: no replica in sync is alive", plural.Phrase(offline, "partition is", "partitions are")), "bring back a node that was in sync")
 	}
 	if short > 0 {
 		s.find(refusal.NoPlacement, SeverityError, object,
-			fmt.Sprintf("%s have %s: %s", count(short, "partition cannot", "partitions cannot"), count(replicas, "replica", "replicas"), s.homesLeft(model.NoNode)),
+			fmt.Sprintf("%s have %s: %s", plural.Phrase(short, "partition cannot", "partitions cannot"), plural.Count(replicas, "replica"), s.homesLeft(model.NoNode)),
 			"add or activate a node, or ask for fewer replicas")
 	}
 	return s.plan(metadata.OpResize, topic.String(), model.NoNode, byLoad, options.MaxMoves), nil

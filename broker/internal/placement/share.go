@@ -7,6 +7,7 @@ import (
 
 	"github.com/ister-mq/ister/broker/internal/placement/tuning"
 	"github.com/ister-mq/ister/broker/internal/refusal"
+	"github.com/ister-mq/ister/internal/leaf/plural"
 	"github.com/ister-mq/ister/internal/leaf/xslices"
 )
 
@@ -18,7 +19,7 @@ func (s *state) explainShare(n *node) {
 		return
 	}
 	if why, remedy := s.shareObstacle(n); why != "" {
-		gets := count(n.replicas(), "replica", "replicas")
+		gets := plural.Count(n.replicas(), "replica")
 		s.find(BelowShare, SeverityWarning, refusal.OfNode(n.ID),
 			fmt.Sprintf("node %d gets %s, and the average node %.0f: %s", n.ID, gets, mean, why), remedy)
 	}

@@ -7,10 +7,13 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/dustin/go-humanize/english"
+
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/placement/tuning"
 	"github.com/ister-mq/ister/broker/internal/refusal"
+	"github.com/ister-mq/ister/internal/leaf/plural"
 	"github.com/ister-mq/ister/internal/leaf/xslices"
 )
 
@@ -135,35 +138,35 @@ func (s *state) explainStays(id model.NodeID) {
 		object := refusal.OfTopic(t.Name)
 		if offline > 0 {
 			s.find(refusal.NotInSync, SeverityError, object,
-				fmt.Sprintf("%s offline and cannot leave node %d: no replica in sync is alive", count(offline, "partition is", "partitions are"), id),
+				fmt.Sprintf("%s offline and cannot leave node %d: no replica in sync is alive", plural.Phrase(offline, "partition is", "partitions are"), id),
 				fmt.Sprintf("bring back a node that was in sync; if its disk is lost for ever, "+
 					"`topics recover %s --dry-run` says how to go on", t.Name))
 		}
 		if stuck > 0 {
 			s.find(why, SeverityError, object,
-				fmt.Sprintf("%s only node %d in sync and no other home: %s", count(stuck, "partition has", "partitions have"), id, s.homesLeft(id)),
+				fmt.Sprintf("%s only node %d in sync and no other home: %s", plural.Phrase(stuck, "partition has", "partitions have"), id, s.homesLeft(id)),
 				s.remedy(why))
 		}
 		if replicas > 0 {
 			s.find(why, SeverityWarning, object,
-				fmt.Sprintf("%s no other home than node %d: %s; only leadership leaves", count(replicas, "replica has", "replicas have"), id, s.homesLeft(id)),
+				fmt.Sprintf("%s no other home than node %d: %s; only leadership leaves", plural.Phrase(replicas, "replica has", "replicas have"), id, s.homesLeft(id)),
 				s.remedy(why))
 		}
 		if endangered > 0 {
 			s.find(refusal.MinISRAtRisk, SeverityWarning, object,
-				fmt.Sprintf("%s at min ISR and out of sync on %s; the move waits until that has changed", count(endangered, "partition is", "partitions are"), named(behind)),
+				fmt.Sprintf("%s at min ISR and out of sync on %s; the move waits until that has changed", plural.Phrase(endangered, "partition is", "partitions are"), named(behind)),
 				fmt.Sprintf("bring back or unload %s first", named(behind)))
 		}
 		if busy > 0 {
 			s.find(refusal.OperationConflict, SeverityWarning, object,
-				fmt.Sprintf("%s kept on node %d by an operation under way", count(busy, "replica is", "replicas are"), id),
+				fmt.Sprintf("%s kept on node %d by an operation under way", plural.Phrase(busy, "replica is", "replicas are"), id),
 				"wait for it, or cancel it, then unload again")
 		}
 		kept, led = kept+offline+stuck+replicas, led+replicas
 	})
 	if kept > 0 && kept == led && !s.anyLeaves(id) {
 		s.find(LeadersOnly, SeverityInfo, refusal.OfNode(id),
-			fmt.Sprintf("node %d keeps its %s: this unload hands over leadership only", id, count(kept, "replica", "replicas")),
+			fmt.Sprintf("node %d keeps its %s: this unload hands over leadership only", id, plural.Count(kept, "replica")),
 			"add a node to move the replicas as well")
 	}
 }
@@ -229,7 +232,7 @@ func (s *state) homesLeft(id model.NodeID) string {
 		return "no other node can take replicas now"
 	}
 	return fmt.Sprintf("%s, which %s a replica already or %s ruled out by racks or disk",
-		count(n, "other node can take replicas", "other nodes can take replicas"), verb(n, "holds", "hold"), verb(n, "is", "are"))
+		plural.Phrase(n, "other node can take replicas", "other nodes can take replicas"), english.PluralWord(n, "holds", "hold"), english.PluralWord(n, "is", "are"))
 }
 
 func (s *state) remedy(why refusal.Reason) string {

@@ -25,6 +25,7 @@ const module = "github.com/ister-mq/ister/"
 // always a decision about where it belongs.
 var layers = [][]string{
 	// words
+	{"internal/leaf/plural", "internal/leaf/shellword"},
 	{"internal/leaf/userinput", "internal/testkit/saved", "internal/testkit/sourcetree", "internal/leaf/xslices", "internal/leaf/names", "internal/leaf/rawkafka"},
 	{"github.com/ister-mq/ister", "internal/leaf/certs", "internal/recordage", "internal/leaf/flagname", "internal/leaf/memlimit", "internal/leaf/platform", "internal/leaf/text"}, // skills, for the binaries
 	{"internal/leaf/changenote", "internal/leaf/cleartext", "internal/leaf/practice", "internal/leaf/room"},

@@ -11,6 +11,8 @@ import (
 	"path/filepath"
 	"strings"
 	"time"
+
+	"github.com/ister-mq/ister/internal/leaf/shellword"
 )
 
 const (
@@ -112,7 +114,7 @@ func (p Practice) Admin(number int) string { return p.address(1, number) }
 func (p Practice) Raft(number int) string { return p.address(2, number) }
 
 // Join is the command that binds a bash or a zsh to the practice.
-func (p Practice) Join() string { return ". " + quote(filepath.Join(p.Dir, scriptFile)) }
+func (p Practice) Join() string { return ". " + shellword.Quote(filepath.Join(p.Dir, scriptFile)) }
 
 func (p Practice) script() string {
 	lines := []string{`unset ISTER_CONTEXT $(env | sed -n 's/^\(ISTER_[A-Za-z0-9_]*\)=.*/\1/p')`}
@@ -123,15 +125,13 @@ func (p Practice) script() string {
 		}
 	}
 	return strings.Join(append(lines,
-		"export "+Variable+"="+quote(p.Dir),
-		"export "+contextsVariable+"="+quote(filepath.Join(p.Dir, contextsFile)),
+		"export "+Variable+"="+shellword.Quote(p.Dir),
+		"export "+contextsVariable+"="+shellword.Quote(filepath.Join(p.Dir, contextsFile)),
 		"export "+endpointVariable+"=$ADMIN1",
 		"export ISTER_BROKER_ADDR=$KAFKA1 ISTER_ADMIN_ADDR=$ADMIN1 ISTER_RAFT_ADDR=$RAFT1",
-		"cd "+quote(p.Dir)+"\n",
+		"cd "+shellword.Quote(p.Dir)+"\n",
 	), "\n")
 }
-
-func quote(word string) string { return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'" }
 
 // End ends the practice in a directory, whose brokers then stop. It reports whether there was one.
 func End(dir string) bool {

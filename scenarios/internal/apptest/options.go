@@ -12,6 +12,7 @@ import (
 
 	"github.com/ister-mq/ister/internal/kafkalogin"
 	"github.com/ister-mq/ister/internal/leaf/flagname"
+	"github.com/ister-mq/ister/internal/leaf/shellword"
 	"github.com/ister-mq/ister/internal/runfile"
 	"github.com/ister-mq/ister/scenarios/internal/verb"
 	"github.com/ister-mq/ister/setups"
@@ -182,7 +183,7 @@ func (o *Options) Heading() (heading, settings string) {
 	if deployed := cmp.Or(s.Services, s.Compose, s.Image); deployed != "" {
 		command = append([]string{deployed}, command...)
 	}
-	heading = fmt.Sprintf("%s -> %s -> %s", cmp.Or(strings.Join(o.Inputs, ", "), "inputs"), shellLine(command),
+	heading = fmt.Sprintf("%s -> %s -> %s", cmp.Or(strings.Join(o.Inputs, ", "), "inputs"), shellword.Join(command),
 		cmp.Or(strings.Join(o.Outputs, ", "), "its effects"))
 	return o.Secrets().Text(heading), fmt.Sprintf("%s, %s, seed %d", copies, expect, o.Seed)
 }

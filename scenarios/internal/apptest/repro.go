@@ -12,9 +12,8 @@ import (
 
 	"github.com/ister-mq/ister/internal/kafkalogin"
 	"github.com/ister-mq/ister/internal/leaf/flagname"
+	"github.com/ister-mq/ister/internal/leaf/shellword"
 	"github.com/ister-mq/ister/internal/leaf/text"
-	"github.com/ister-mq/ister/internal/leaf/xslices"
-	"github.com/ister-mq/ister/scenarios/internal/run"
 	"github.com/ister-mq/ister/scenarios/internal/secret"
 )
 
@@ -64,8 +63,6 @@ func among(names []string) func(string) bool {
 	return func(name string) bool { return slices.Contains(names, name) }
 }
 
-func shellLine(words []string) string { return strings.Join(xslices.Map(words, run.ShellWord), " ") }
-
 // Repro is the command that repeats the test. A seed of 0 is left out. Unless faults is nil, they replace its plan.
 func (o *Options) Repro(faults []string) string {
 	plan, omitted := strings.Join(o.Faults, ","), notInRepro
@@ -82,7 +79,7 @@ func (o *Options) Repro(faults []string) string {
 	if len(o.Start.Command) > 0 {
 		words = append(append(words, "--"), o.Start.Command...)
 	}
-	return o.Secrets().Shell(shellLine(words))
+	return o.Secrets().Shell(shellword.Join(words))
 }
 
 // Secrets returns a Scrubber that knows the secrets of the test, and names their variables as a recording does.
@@ -97,7 +94,7 @@ func (o *Options) Secrets() *secret.Scrubber {
 
 // ScenarioRun is the command that runs the printed scenario of the test.
 func (o *Options) ScenarioRun() string {
-	return o.Secrets().Shell(shellLine(append([]string{"ister", "scenario", "run", "FILE"}, o.typed(among(runFlags))...)))
+	return o.Secrets().Shell(shellword.Join(append([]string{"ister", "scenario", "run", "FILE"}, o.typed(among(runFlags))...)))
 }
 
 // isRecorded reports a flag that says what is tested.
@@ -126,7 +123,7 @@ func (o *Options) Save(r Recording, dir string) (file, replay string, err error)
 	if err := r.Save(file, os.Environ()); err != nil {
 		return "", "", fmt.Errorf("write %s: %w", file, err)
 	}
-	replay = shellLine(append([]string{"ister", "test", "--replay", file}, o.typed(among(clusterFlags))...))
+	replay = shellword.Join(append([]string{"ister", "test", "--replay", file}, o.typed(among(clusterFlags))...))
 	return file, o.Secrets().Shell(replay), nil
 }
 

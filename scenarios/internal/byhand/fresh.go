@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/ister-mq/ister/internal/leaf/practice"
+	"github.com/ister-mq/ister/internal/leaf/shellword"
 	"github.com/ister-mq/ister/internal/leaf/xslices"
 )
 
@@ -26,7 +27,7 @@ func (a *attempt) inFreshShell(script string) string {
 	if a.options.Zsh {
 		shell = "zsh -f"
 	}
-	return shell + " -c '" + strings.ReplaceAll(script, "'", `'\''`) + "'"
+	return shell + " -c " + shellword.Quote(script)
 }
 
 // typeWithoutPractice types each block that relies on an earlier one's practice into a fresh shell, as in a second tab.

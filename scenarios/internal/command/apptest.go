@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/ister-mq/ister/internal/leaf/plural"
 	"github.com/ister-mq/ister/internal/leaf/text"
 	"github.com/ister-mq/ister/internal/runfile"
 	"github.com/ister-mq/ister/scenarios/internal/apptest"
@@ -237,13 +238,13 @@ func (r testResult) footer() (rows []report.Labeled) {
 	switch s := r.Shrunk; {
 	case s == nil:
 	case len(s.Faults) > namedMax:
-		add("shrunk", "to no fewer than "+count(len(s.Faults), "fault"))
+		add("shrunk", "to no fewer than "+plural.Count(len(s.Faults), "fault"))
 	case len(s.Faults) == 0:
 		repro = s.Repro
 		add("shrunk", "it fails without any fault")
 	default:
 		repro = s.Repro
-		add("shrunk", fmt.Sprintf("to %s: %s", count(len(s.Faults), "fault"), strings.Join(s.Faults, ", ")))
+		add("shrunk", fmt.Sprintf("to %s: %s", plural.Count(len(s.Faults), "fault"), strings.Join(s.Faults, ", ")))
 	}
 	if r.Verdict != runfile.Pass {
 		add("repeat", repro)

@@ -18,6 +18,7 @@ import (
 	"golang.org/x/term"
 
 	"github.com/ister-mq/ister/internal/leaf/invocation"
+	"github.com/ister-mq/ister/internal/leaf/plural"
 	"github.com/ister-mq/ister/internal/leaf/userinput"
 	"github.com/ister-mq/ister/internal/runfile"
 	"github.com/ister-mq/ister/scenarios/internal/report"
@@ -190,7 +191,7 @@ func exactly(words ...string) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
 		if len(args) != len(words) {
 			wanted := cmp.Or(strings.Join(words, " "), "no arguments")
-			return &usageError{fmt.Errorf("%s takes %s, got %s", cmd.CommandPath(), wanted, count(len(args), "argument")), helpOf(cmd)}
+			return &usageError{fmt.Errorf("%s takes %s, got %s", cmd.CommandPath(), wanted, plural.Count(len(args), "argument")), helpOf(cmd)}
 		}
 		return nil
 	}
@@ -257,14 +258,6 @@ func above(cmd *cobra.Command, flag string, value time.Duration) error {
 		return &usageError{fmt.Errorf("--%s %s is not a time above zero", flag, value), "such as 90s or 5m"}
 	}
 	return nil
-}
-
-// count is "1 run", "2 runs".
-func count(n int, thing string) string {
-	if n == 1 {
-		return "1 " + thing
-	}
-	return fmt.Sprintf("%d %ss", n, thing)
 }
 
 // find is the directory of a run that was named.
@@ -358,11 +351,3 @@ func (c *common) setupOf(s *spec.Scenario, name string) (setups.Setup, error) {
 
 const exitCodes = `Exit codes: 0 pass, 1 criteria failed, 2 usage or invalid YAML, 3 inconclusive, 4 environment,
 5 something was left behind after the cleanup, 6 a step failed, 130 interrupted.`
-
-// fine is "1 skill is fine" or "2 skills are fine".
-func fine(n int, thing string) string {
-	if n == 1 {
-		return count(n, thing) + " is fine"
-	}
-	return count(n, thing) + " are fine"
-}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/ister-mq/ister/internal/leaf/plural"
 	"github.com/ister-mq/ister/internal/runfile"
 	"github.com/ister-mq/ister/scenarios/internal/catalog"
 	"github.com/ister-mq/ister/scenarios/internal/run"
@@ -49,7 +50,7 @@ func (c *common) doctorCommand() *cobra.Command {
 				}
 			}
 			if fatal > 0 {
-				return &exitError{code: runfile.ExitEnvironment, err: fmt.Errorf("%s missing", count(fatal, "thing")), silent: c.json()}
+				return &exitError{code: runfile.ExitEnvironment, err: fmt.Errorf("%s missing", plural.Count(fatal, "thing")), silent: c.json()}
 			}
 			return nil
 		},

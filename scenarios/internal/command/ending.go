@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/ister-mq/ister/internal/leaf/plural"
 	"github.com/ister-mq/ister/internal/runfile"
 	"github.com/ister-mq/ister/scenarios/internal/run"
 	"github.com/ister-mq/ister/setups"
@@ -123,7 +124,7 @@ func (c *common) cleanCommand() *cobra.Command {
 					return &exitError{code: runfile.ExitEnvironment, err: err}
 				}
 			}
-			return ended(cmd, "cleaned "+count(cleaned, "run"), left, nil)
+			return ended(cmd, "cleaned "+plural.Count(cleaned, "run"), left, nil)
 		},
 	}
 	cmd.Flags().BoolVar(&all, "all", false, "every run that is not live")

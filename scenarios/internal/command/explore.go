@@ -15,6 +15,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/ister-mq/ister/internal/leaf/plural"
 	"github.com/ister-mq/ister/internal/leaf/text"
 	"github.com/ister-mq/ister/internal/leaf/xslices"
 	"github.com/ister-mq/ister/internal/runfile"
@@ -188,9 +189,9 @@ func (c *common) detachExploration(cmd *cobra.Command) error {
 func printExploration(out io.Writer, r explore.Result) {
 	say := func(format string, args ...any) { _, _ = fmt.Fprintf(out, format+"\n", args...) }
 	for _, f := range r.Findings {
-		say("\n%s: %s, seen %s", f.Kind, f.Plan, count(f.Seen, "time"))
+		say("\n%s: %s, seen %s", f.Kind, f.Plan, plural.Count(f.Seen, "time"))
 		fold(out, "  ", text.Line(f.Message), "")
-		say("  %s. %s", count(f.Steps, "step"), f.Reliability())
+		say("  %s. %s", plural.Count(f.Steps, "step"), f.Reliability())
 		say("  run it:    %s\n  evidence:  %s", f.Command, f.Evidence)
 	}
 	for _, u := range r.Undecided {
@@ -205,7 +206,7 @@ func printExploration(out io.Writer, r explore.Result) {
 		say("\n%s", text.Line(r.Error))
 	}
 	took := (time.Duration(r.TookMS) * time.Millisecond).Round(time.Second)
-	say("\n%s  %s in %s, seed %d", strings.ToUpper(string(r.Verdict)), count(len(r.Findings), "finding"), took, r.Seed)
+	say("\n%s  %s in %s, seed %d", strings.ToUpper(string(r.Verdict)), plural.Count(len(r.Findings), "finding"), took, r.Seed)
 	say("  runs:   %d passed, %d failed, %d inconclusive, %d in all", r.Passed, r.Failed, r.Inconclusive, r.Runs)
 	say("  pairs:  %d of %d tried, %d of them new", r.PairsTried, r.Pairs, r.PairsTried-r.PairsBefore)
 }

@@ -14,8 +14,8 @@ import (
 
 	"github.com/ister-mq/ister/internal/leaf/atomicfile"
 	"github.com/ister-mq/ister/internal/leaf/invocation"
+	"github.com/ister-mq/ister/internal/leaf/shellword"
 	"github.com/ister-mq/ister/internal/leaf/text"
-	"github.com/ister-mq/ister/internal/leaf/xslices"
 	"github.com/ister-mq/ister/internal/runfile"
 	"github.com/ister-mq/ister/scenarios/internal/explore"
 	"github.com/ister-mq/ister/scenarios/internal/run"
@@ -112,7 +112,7 @@ func (h *exploreHost) commandFor(path string, file []byte) string {
 	if strings.Contains(string(file), "- build.find") {
 		words = append(words, "--upgrade-bin", h.flags.upgrade)
 	}
-	return invocation.Runner + " " + strings.Join(xslices.Map(words, run.ShellWord), " ")
+	return invocation.Runner + " " + shellword.Join(words)
 }
 
 // Discard leaves a run that has left something behind, since `scenario clean` needs its records.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/ister-mq/ister/internal/leaf/plural"
 	"github.com/ister-mq/ister/internal/leaf/text"
 	"github.com/ister-mq/ister/internal/runfile"
 	"github.com/ister-mq/ister/scenarios/internal/catalog"
@@ -50,7 +51,7 @@ Exit codes: 0 nothing found, 2 something was found or a file cannot be read.`,
 				return err
 			}
 			if len(problems) > 0 {
-				return &exitError{code: runfile.ExitUsage, err: errors.New(count(len(problems), "problem")), silent: format != "text"}
+				return &exitError{code: runfile.ExitUsage, err: errors.New(plural.Count(len(problems), "problem")), silent: format != "text"}
 			}
 			return nil
 		},
@@ -184,7 +185,7 @@ func printProblems(out io.Writer, format string, files int, problems spec.Proble
 		_, _ = fmt.Fprintln(out, text.Lines(p.String()))
 	}
 	if len(problems) == 0 {
-		_, _ = fmt.Fprintln(out, fine(files, "scenario"))
+		_, _ = fmt.Fprintln(out, plural.Phrase(files, "scenario is", "scenarios are"), "fine")
 	}
 	return nil
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/ister-mq/ister/internal/leaf/shellword"
 	"github.com/ister-mq/ister/scenarios/internal/run"
 	"github.com/ister-mq/ister/scenarios/internal/spec"
 )
@@ -96,7 +97,7 @@ func (c *common) matrix(all []known) ([]matrixCell, error) {
 			cell := matrixCell{
 				Scenario: s.ID, Setup: setup, Needs: needsOf(s, setup), Risk: string(s.Risk),
 				TimeoutMinutes: len(s.Rows(nil))*int(s.Deadline.Minutes()) + matrixSlackMinutes,
-				Command:        fmt.Sprintf("scenario run %s --setup %s", run.ShellWord(k.argument()), setup), File: k.File,
+				Command:        fmt.Sprintf("scenario run %s --setup %s", shellword.Quote(k.argument()), setup), File: k.File,
 			}
 			if len(aspects) < len(s.Aspects) {
 				cell.Aspects = aspects

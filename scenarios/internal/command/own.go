@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/ister-mq/ister/internal/leaf/invocation"
+	"github.com/ister-mq/ister/internal/leaf/plural"
 	"github.com/ister-mq/ister/scenarios/internal/catalog"
 	"github.com/ister-mq/ister/scenarios/internal/spec"
 )
@@ -56,7 +57,7 @@ func allKnown(onlyOwn bool) (all []known, gaps []string, err error) {
 	}
 	for _, f := range own.Files {
 		l := Listed{ID: f.ID, Setups: []string{}, Aspects: []string{}}
-		l.Title = "broken: " + count(len(f.Problems), "problem")
+		l.Title = "broken: " + plural.Count(len(f.Problems), "problem")
 		if f.Scenario != nil {
 			l = listedOf(f.Scenario)
 		}

@@ -19,6 +19,7 @@ import (
 	"github.com/ister-mq/ister/internal/leaf/changenote"
 	"github.com/ister-mq/ister/internal/leaf/flagname"
 	"github.com/ister-mq/ister/internal/leaf/platform"
+	"github.com/ister-mq/ister/internal/leaf/shellword"
 	"github.com/ister-mq/ister/internal/leaf/xslices"
 	"github.com/ister-mq/ister/internal/runfile"
 	"github.com/ister-mq/ister/scenarios/internal/run"
@@ -123,7 +124,7 @@ change itself. Both together may take hours, if --within says so.
 func (p *proof) params(command []string) []string {
 	text := command[0]
 	if len(command) > 1 { // one word is a line for the shell
-		quote := run.ShellWord
+		quote := shellword.Quote
 		if runtime.GOOS == "windows" {
 			quote = platform.CmdWord
 		}

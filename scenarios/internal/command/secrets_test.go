@@ -16,8 +16,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ister-mq/ister/internal/leaf/shellword"
 	"github.com/ister-mq/ister/scenarios/internal/fakecluster"
-	"github.com/ister-mq/ister/scenarios/internal/run"
 )
 
 // plantedWord begins each word of a planted secret. No escaping changes it, so it finds a secret in every spelling.
@@ -63,7 +63,7 @@ func TestNoFileOfARunHasASecret(t *testing.T) {
 		runs, file := filepath.Join(dir, "runs"), filepath.Join(dir, "leaking.yaml")
 		client := filepath.Join(dir, "client.properties")
 		t.Setenv("SHOP_TOKEN", draw())
-		inFile := "echo --api-key " + run.ShellWord(draw())
+		inFile := "echo --api-key " + shellword.Quote(draw())
 		for path, content := range map[string]string{
 			file: fmt.Sprintf(leakingScenario, inFile), client: "sasl.password=" + draw() + "\n",
 		} {
@@ -74,7 +74,7 @@ func TestNoFileOfARunHasASecret(t *testing.T) {
 		address := "postgres://" + url.UserPassword("app", draw()).String() + "@db/shop"
 		during := fmt.Sprintf(
 			`cat %s; DB_PASSWORD=%s printenv DB_PASSWORD SHOP_TOKEN; printf '%%s\n' %s --password %s; %s`,
-			client, run.ShellWord(draw()), run.ShellWord(address), run.ShellWord(draw()), ending)
+			client, shellword.Quote(draw()), shellword.Quote(address), shellword.Quote(draw()), ending)
 		args := append([]string{"run", file, "--runs-dir", runs, "-p", "during=" + during}, flags...)
 		_, out, errOut := scenario(t, fakecluster.Setup{}, args...)
 		if leak := found.FindString(out + errOut); leak != "" {

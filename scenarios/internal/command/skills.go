@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/ister-mq/ister"
+	"github.com/ister-mq/ister/internal/leaf/plural"
 	"github.com/ister-mq/ister/internal/runfile"
 	"github.com/ister-mq/ister/scenarios/internal/skills"
 	"github.com/ister-mq/ister/scenarios/internal/spec"
@@ -66,10 +67,10 @@ Exit codes: 0 nothing found, 2 something was found.`,
 				}
 			}
 			if len(problems) > 0 {
-				return &exitError{code: runfile.ExitUsage, err: errors.New(count(len(problems), "problem")), silent: c.json()}
+				return &exitError{code: runfile.ExitUsage, err: errors.New(plural.Count(len(problems), "problem")), silent: c.json()}
 			}
 			if !c.json() {
-				_, err = fmt.Fprintln(out, fine(tree.Len(), "skill"))
+				_, err = fmt.Fprintln(out, plural.Phrase(tree.Len(), "skill is", "skills are"), "fine")
 			}
 			return err
 		},

@@ -142,14 +142,14 @@ func TestSkillsInstallCompletesWhatAnotherInstallerCopied(t *testing.T) {
 	checkAsAnAgent(t, to)
 }
 
-func TestSkillsAreTriedUnderTheirReleasedPaths(t *testing.T) {
+func TestSkillsAreFoundByTheirDirectoryOrFile(t *testing.T) {
 	t.Parallel()
 	to := t.TempDir()
 	installSkills(t, 0, "", "--to", to)
 	for given, want := range map[string]string{
 		"../../..":                         "ister",
 		"../../../SKILL.md":                "ister",
-		"../../../skills/operate":          "ister-operate",
+		"../../../skills/ister-operate":    "ister-operate",
 		to + "/ister/clients/go":           "go",
 		to + "/ister/setups/pods/SKILL.md": "pods",
 	} {

@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/ister-mq/ister/internal/leaf/invocation"
+	"github.com/ister-mq/ister/internal/leaf/shellword"
 	"github.com/ister-mq/ister/internal/leaf/text"
 	"github.com/ister-mq/ister/internal/leaf/xslices"
 	"github.com/ister-mq/ister/internal/runfile"
@@ -119,7 +120,7 @@ func (s *suiteRunner) repro() string {
 		return slices.Contains([]string{"--seed", "--run-id", "--runs-dir", "--no-color"}, name)
 	})
 	words := slices.Concat([]string{"run"}, s.cmd.Flags().Args(), flags, []string{fmt.Sprint("--seed=", s.flags.seed)})
-	return invocation.Runner + " " + strings.Join(xslices.Map(words, run.ShellWord), " ")
+	return invocation.Runner + " " + shellword.Join(words)
 }
 
 func setProblem(cell *runfile.Cell, err error) {

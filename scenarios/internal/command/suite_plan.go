@@ -14,6 +14,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/ister-mq/ister/internal/leaf/invocation"
+	"github.com/ister-mq/ister/internal/leaf/plural"
+	"github.com/ister-mq/ister/internal/leaf/shellword"
 	"github.com/ister-mq/ister/internal/leaf/userinput"
 	"github.com/ister-mq/ister/internal/leaf/xslices"
 	"github.com/ister-mq/ister/internal/runfile"
@@ -117,7 +119,7 @@ func (c *common) planSuite(cmd *cobra.Command, args []string, f *runFlags) ([]pl
 		}
 	}
 	if len(cells) == 0 {
-		err := fmt.Errorf("--shard %s has nothing to run: the suite has %s", f.shard, count(len(seen), "cell"))
+		err := fmt.Errorf("--shard %s has nothing to run: the suite has %s", f.shard, plural.Count(len(seen), "cell"))
 		return nil, &usageError{err, "use fewer shards"}
 	}
 	return cells, nil
@@ -294,7 +296,7 @@ func (f *runFlags) rowCells(label, setup string, options run.Options, rows []map
 func rowFlags(row map[string]string) string {
 	var words []string
 	for _, name := range slices.Sorted(maps.Keys(row)) {
-		words = append(words, "--param", run.ShellWord(name+"="+row[name]))
+		words = append(words, "--param", shellword.Quote(name+"="+row[name]))
 	}
 	return strings.Join(words, " ")
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/ister-mq/ister/internal/leaf/invocation"
+	"github.com/ister-mq/ister/internal/leaf/plural"
 	"github.com/ister-mq/ister/internal/leaf/xslices"
 	"github.com/ister-mq/ister/internal/runfile"
 	"github.com/ister-mq/ister/scenarios/internal/report"
@@ -391,7 +392,7 @@ func printTables(out io.Writer, format string, tables []table) error {
 		}
 	}
 	if differ > 0 {
-		return &exitError{code: runfile.ExitFail, err: fmt.Errorf("runs of one scenario disagree in %s", count(differ, "thing")), silent: format == "json"}
+		return &exitError{code: runfile.ExitFail, err: fmt.Errorf("runs of one scenario disagree in %s", plural.Count(differ, "thing")), silent: format == "json"}
 	}
 	return nil
 }

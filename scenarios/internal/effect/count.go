@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/ister-mq/ister/internal/leaf/plural"
 )
 
 const stateTheFilter = "State the filter with --where, or switch it off for the test"
@@ -67,18 +69,18 @@ func (j *judge) count() {
 	switch {
 	case firstMissing != nil:
 		j.doubt("the program did not finish: %s had neither outputs nor a committed offset, the first being id %s (%s)",
-			plural(j.v.Missing, "input"), quote(firstMissing.ID), firstMissing.Position)
+			plural.Count(j.v.Missing, "input"), quote(firstMissing.ID), firstMissing.Position)
 	case len(j.grouped) == 0:
-		j.doubt("none of the %s has an output, so nothing was tested", plural(len(j.Inputs), "input"))
+		j.doubt("none of the %s has an output, so nothing was tested", plural.Count(len(j.Inputs), "input"))
 	case indistinct > 0 && j.Expect != AtLeastOnce:
 		j.doubt("duplicates cannot be told from the several outputs of %s: name what tells one input's outputs apart, "+
-			"or their number", plural(indistinct, "input"))
+			"or their number", plural.Count(indistinct, "input"))
 	case j.FilterVaries:
 		j.doubt("the program's filter does not depend on the input alone, so a loss cannot be told from it. %s",
 			stateTheFilter)
 	case optional > 0 && j.HandedBy != "":
 		j.doubt("%s sent %s had no output and cannot be sent again, so a loss cannot be told from the program's filter. %s",
-			plural(optional, "input"), j.HandedBy, stateTheFilter)
+			plural.Count(optional, "input"), j.HandedBy, stateTheFilter)
 	case j.Settled:
 		j.doubtShortfalls()
 	}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/ister-mq/ister/internal/leaf/plural"
 	"github.com/ister-mq/ister/scenarios/internal/same"
 )
 
@@ -26,7 +27,7 @@ func (j *judge) countParked() {
 	}
 	if j.v.Parked > 0 {
 		j.v.Unseen = append(j.v.Unseen, fmt.Sprintf("not compared: the results of %s that faults have sent to a "+
-			"dead-letter topic", plural(j.v.Parked, "input")))
+			"dead-letter topic", plural.Count(j.v.Parked, "input")))
 	}
 }
 
@@ -58,7 +59,7 @@ func (j *judge) beyondParked(u unit, name string, differences []same.Difference,
 			losses = append(losses, d)
 		default:
 			j.doubt("%s differs under faults, which may be only because the program has given up %s. Leave out the faults "+
-				"that refuse its effects", name, plural(j.v.Parked, "input"))
+				"that refuse its effects", name, plural.Count(j.v.Parked, "input"))
 		}
 	}
 	inputs := max(1, len(j.Inputs))

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+
+	"github.com/ister-mq/ister/internal/leaf/plural"
 )
 
 // A program may write several outputs for each input although the test expects one, as with `--output invoices,audit`.
@@ -104,7 +106,7 @@ func (j *judge) doubtFewer(inputs []int32, m measure, due int) {
 	}
 	first := &j.Inputs[fewer[0]]
 	j.doubt("%s may have lost an output: id %s has %s, where others have %d without any fault. To judge that, %s %d "+
-		"with --output-part. If the number may vary, give --fan-out %d..%d", plural(len(fewer), "input"), quote(first.ID),
-		plural(j.measured(m, fewer[0]), m.noun), due, nameTheOutputs, max(due, first.Want.Max), min(first.Want.Min, 1),
+		"with --output-part. If the number may vary, give --fan-out %d..%d", plural.Count(len(fewer), "input"), quote(first.ID),
+		plural.Count(j.measured(m, fewer[0]), m.noun), due, nameTheOutputs, max(due, first.Want.Max), min(first.Want.Min, 1),
 		max(due, first.Want.Max))
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ister-mq/ister/internal/leaf/plural"
 	"github.com/ister-mq/ister/internal/leaf/text"
 	"github.com/ister-mq/ister/internal/leaf/xslices"
 )
@@ -283,7 +284,7 @@ func (v *Verdict) newSummary() string {
 		}
 		summary := v.passSummary()
 		if slices.ContainsFunc(v.Accepted, func(a Accepted) bool { return !a.isStall() }) {
-			summary = fmt.Sprintf("%s and %s, with no new violation", plural(v.Inputs, "input"), plural(v.Outputs, "output"))
+			summary = fmt.Sprintf("%s and %s, with no new violation", plural.Count(v.Inputs, "input"), plural.Count(v.Outputs, "output"))
 		}
 		if v.evidence != nil && v.evidence.Omissions != "" {
 			summary = v.evidence.Omissions + ". Under the other faults, " + summary
@@ -315,7 +316,7 @@ func (v *Verdict) ownExits() string {
 		return ""
 	}
 	if exits := xslices.Count(v.evidence.Faults, func(f Fault) bool { return f.Kind == OwnExit }); exits > 0 {
-		return fmt.Sprintf("; the program exited by itself %s, and was restarted", plural(exits, "time"))
+		return fmt.Sprintf("; the program exited by itself %s, and was restarted", plural.Count(exits, "time"))
 	}
 	return ""
 }
@@ -323,7 +324,7 @@ func (v *Verdict) ownExits() string {
 // passSummary accounts for the inputs that rightly have no output: fewer outputs than inputs would read as a loss.
 func (v *Verdict) passSummary() string {
 	if v.Expect == SameResult {
-		summary := fmt.Sprintf("%s gave the same result as without faults: %s", plural(v.Inputs, "input"),
+		summary := fmt.Sprintf("%s gave the same result as without faults: %s", plural.Count(v.Inputs, "input"),
 			strings.Join(v.Compared, "; "))
 		if len(v.Unseen) > 0 {
 			summary = strings.Join(v.Unseen, "; ") + ". In all else, " + summary
@@ -341,14 +342,14 @@ func (v *Verdict) passSummary() string {
 			without = append(without, fmt.Sprint(x.n, " ", x.why))
 		}
 	}
-	inputs, duplicates := plural(v.Inputs, "input"), "no duplicates"
+	inputs, duplicates := plural.Count(v.Inputs, "input"), "no duplicates"
 	if len(without) > 0 {
 		inputs += " (" + strings.Join(without, ", ") + ")"
 	}
 	if v.Excused > 0 {
-		duplicates = fmt.Sprintf("%s that %s allows", plural(v.Excused, "duplicate"), v.Expect)
+		duplicates = fmt.Sprintf("%s that %s allows", plural.Count(v.Excused, "duplicate"), v.Expect)
 	}
-	summary := fmt.Sprintf("%s and %s, with %s", inputs, plural(v.Outputs, "output"), duplicates)
+	summary := fmt.Sprintf("%s and %s, with %s", inputs, plural.Count(v.Outputs, "output"), duplicates)
 	if v.unexplained > 0 {
 		summary += fmt.Sprintf("; no fault explains %d of them, so if an input has several outputs, %s",
 			v.unexplained, nameTheOutputs)
@@ -416,10 +417,3 @@ func quote(s string) string { return text.Abridge(text.Show(s), quotedBytesMax) 
 
 // quoteLong is for a whole value, or a sentence with a user's text in it.
 func quoteLong(s string) string { return text.Abridge(text.Line(s), 2*quotedBytesMax) }
-
-func plural(n int, noun string) string {
-	if n == 1 {
-		return "1 " + noun
-	}
-	return strconv.Itoa(n) + " " + noun + "s"
-}

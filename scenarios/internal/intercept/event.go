@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/ister-mq/ister/internal/leaf/plural"
 )
 
 // Partition is a partition of a topic.
@@ -41,7 +43,7 @@ func describeSpans(spans []Span) string {
 	})
 	text := strings.Join(each(spans[:min(shown, len(spans))], (*Span).String), ", ")
 	if len(spans) > shown {
-		text += " and " + count(int64(len(spans)-shown), "more partition")
+		text += " and " + plural.Count(len(spans)-shown, "more partition")
 	}
 	return text
 }
@@ -51,13 +53,6 @@ func records(spans []Span) (n int64) {
 		n += s.To - s.From
 	}
 	return n
-}
-
-func count(n int64, noun string) string {
-	if n == 1 {
-		return "1 " + noun
-	}
-	return fmt.Sprintf("%d %ss", n, noun)
 }
 
 // EventKind is what a copy did, or what happened to it.

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/ister-mq/ister/internal/leaf/plural"
 	"github.com/ister-mq/ister/internal/leaf/sleep"
 )
 
@@ -164,7 +165,7 @@ func (in *injection) killWithOutputHeld(ctx context.Context) error {
 			e.name, describeSpans(c.advance))
 	default:
 		in.hit(e, read(p, e.uncommitted), "killed %s while its produce of %s had been on its way for %v",
-			e.name, count(records(held.spans), "record"), time.Since(began).Round(100*time.Millisecond))
+			e.name, plural.Count(records(held.spans), "record"), time.Since(began).Round(100*time.Millisecond))
 	}
 	in.outcome.At = began
 	in.noteRecords(held)

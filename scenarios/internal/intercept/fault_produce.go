@@ -8,6 +8,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/ister-mq/ister/internal/leaf/plural"
 )
 
 const (
@@ -114,7 +116,7 @@ func (in *injection) failProduce(ctx context.Context) error {
 // failOne fails a produce request, and says whether failing another might reorder what this one did not.
 func (in *injection) failOne(ctx context.Context, c *catch) (again bool) {
 	e, request := c.copy(), c.request.(*kmsg.ProduceRequest)
-	what := count(records(c.spans), "record")
+	what := plural.Count(records(c.spans), "record")
 	idempotent, _ := sequencing(request)
 	if couldBeOvertaken(request) || request.Acks == 0 {
 		in.hit(e, c.spans, "%s lost a produce request of %s with its connection", e.name, what)
@@ -191,7 +193,7 @@ func (in *injection) rejectProduce(ctx context.Context) error {
 	var spans []Span
 	for until := time.Now().Add(rejectFor); c != nil; c = t.next(ctx, until) {
 		spans = append(spans, c.spans...)
-		in.hit(e, spans, "%s got %s for %s", e.name, code.Message, count(records(spans), "record"))
+		in.hit(e, spans, "%s got %s for %s", e.name, code.Message, plural.Count(records(spans), "record"))
 		in.noteRecords(c)
 		c.decide(decision{answer: refusal(c.request, code)})
 	}

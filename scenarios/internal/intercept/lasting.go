@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/ister-mq/ister/internal/leaf/plural"
 	"github.com/ister-mq/ister/internal/leaf/sleep"
 	"github.com/ister-mq/ister/internal/leaf/userinput"
 )
@@ -77,7 +78,7 @@ func (f Fault) Outlast(ctx, alive context.Context, tries *atomic.Int64) Ending {
 
 // Told continues a sentence about what the copy got, as in "31 times in 8s".
 func (e Ending) Told() string {
-	text := fmt.Sprintf("%s in %v", count(e.tries, "time"), e.Lasted.Round(100*time.Millisecond))
+	text := fmt.Sprintf("%s in %v", plural.Count(e.tries, "time"), e.Lasted.Round(100*time.Millisecond))
 	switch {
 	case e.GaveUp:
 		return text + "; it went on past an input without its effect, and was killed"

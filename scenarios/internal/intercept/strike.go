@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/ister-mq/ister/internal/leaf/plural"
 	"github.com/ister-mq/ister/internal/leaf/sleep"
 )
 
@@ -136,7 +137,7 @@ func (in *injection) describe(c *catch) {
 	detail := e.name + ": " + in.row.Doc
 	switch {
 	case c.key() == kmsg.Produce && c.response == nil:
-		detail += " (" + count(records(spans), "record") + ")"
+		detail += " (" + plural.Count(records(spans), "record") + ")"
 	case len(spans) > 0:
 		detail += " (" + describeSpans(spans) + ")"
 	}

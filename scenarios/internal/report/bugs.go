@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ister-mq/ister/internal/leaf/plural"
 	"github.com/ister-mq/ister/internal/leaf/xslices"
 	"github.com/ister-mq/ister/internal/runfile"
 	"github.com/ister-mq/ister/scenarios/internal/effect"
@@ -29,7 +30,7 @@ func titleOf(b runfile.Bug) string {
 		title += ", after " + strings.Join(b.Faults[:min(len(b.Faults), faultsMax)], ", ")
 	}
 	if more := len(b.Faults) - faultsMax; more > 0 {
-		title += " and " + plural(more, "other fault")
+		title += " and " + plural.Count(more, "other fault")
 	}
 	return title
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ister-mq/ister/internal/leaf/plural"
 	"github.com/ister-mq/ister/internal/runfile"
 	"github.com/ister-mq/ister/scenarios/internal/verdict"
 )
@@ -38,7 +39,7 @@ func (c violationCounts) byKind() (kinds []runfile.ViolationCount) {
 
 // violationsHeadline gives the count of the gravest kind, and names the others.
 func violationsHeadline(kinds []runfile.ViolationCount) string {
-	line := plural(kinds[0].Count, "violation") + " in what the runner's clients saw: " + kinds[0].Kind
+	line := plural.Count(kinds[0].Count, "violation") + " in what the runner's clients saw: " + kinds[0].Kind
 	separator := "; they also saw "
 	for _, other := range kinds[1:] {
 		line += separator + other.Kind

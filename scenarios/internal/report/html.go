@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/ister-mq/ister/internal/leaf/invocation"
+	"github.com/ister-mq/ister/internal/leaf/plural"
 	"github.com/ister-mq/ister/internal/runfile"
 	"github.com/ister-mq/ister/scenarios/internal/history"
 	"github.com/ister-mq/ister/scenarios/internal/verdict"
@@ -247,7 +248,7 @@ func tiles(r *runfile.Run, h *history.History, p *page) []tile {
 				unknown++
 			}
 		}
-		violated, where := 0, "in "+plural(len(h.Reads), "complete read")
+		violated, where := 0, "in "+plural.Count(len(h.Reads), "complete read")
 		if len(p.OfBrokers) > 0 {
 			violated, where = p.OfBrokers[0].Count, p.OfBrokers[0].Kind
 		}

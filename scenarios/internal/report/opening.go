@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/ister-mq/ister/internal/leaf/invocation"
+	"github.com/ister-mq/ister/internal/leaf/plural"
 	"github.com/ister-mq/ister/internal/leaf/text"
 	"github.com/ister-mq/ister/internal/runfile"
 	"github.com/ister-mq/ister/scenarios/internal/effect"
@@ -41,18 +42,11 @@ func headlines(r *runfile.Run) []string {
 			kinds = append(kinds, v.Kind)
 		}
 	}
-	line := plural(ofBrokers, "violation") + " in what the runner's clients saw"
+	line := plural.Count(ofBrokers, "violation") + " in what the runner's clients saw"
 	if len(kinds) > 0 {
 		line += ": " + strings.Join(kinds, ", ")
 	}
 	return append(lines, line)
-}
-
-func plural(n int, noun string) string {
-	if n == 1 {
-		return "1 " + noun
-	}
-	return fmt.Sprintf("%d %ss", n, noun)
 }
 
 // causeOf names the fault before a violation; "" where there is none.
@@ -96,7 +90,7 @@ func detailOf(x runfile.Incident) string {
 	if x.Sampled {
 		line = "[violations] " + line
 	} else if x.Violations > 0 {
-		line = "[" + plural(x.Violations, "violation") + "] " + line
+		line = "[" + plural.Count(x.Violations, "violation") + "] " + line
 	}
 	return line
 }

@@ -11,6 +11,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/ister-mq/ister/internal/leaf/invocation"
+	"github.com/ister-mq/ister/internal/leaf/plural"
 	"github.com/ister-mq/ister/internal/leaf/text"
 	"github.com/ister-mq/ister/internal/runfile"
 )
@@ -219,7 +220,7 @@ func notJudgedOf(r *runfile.Run) []string {
 		}
 	}
 	if valueless > 0 {
-		sentences = append(sentences, plural(valueless, "check")+" whose steps were not done")
+		sentences = append(sentences, plural.Count(valueless, "check")+" whose steps were not done")
 	}
 	judged := aspectsOf(r)
 	unreached := slices.DeleteFunc(slices.Clone(r.Aspects), func(id string) bool { return slices.Contains(judged, id) })
@@ -235,7 +236,7 @@ func notJudgedOf(r *runfile.Run) []string {
 		skipped[c.Detail]++
 	}
 	for _, reason := range reasons {
-		sentences = append(sentences, fmt.Sprintf("%s (%s)", plural(skipped[reason], "check"), reason))
+		sentences = append(sentences, fmt.Sprintf("%s (%s)", plural.Count(skipped[reason], "check"), reason))
 	}
 	return sentences
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ister-mq/ister/internal/leaf/plural"
 	"github.com/ister-mq/ister/internal/runfile"
 	"github.com/ister-mq/ister/scenarios/internal/history"
 )
@@ -56,7 +57,7 @@ func timelineOf(h *history.History, a *account, all *moments, gaps []gapBlock, l
 		t.Lanes = append(t.Lanes, lane{Title: leaders.brokers[i] + " leads", Class: "broker", Rows: [][]timelineBar{row}})
 	}
 	if leaders.omitted > 0 {
-		t.Lanes = append(t.Lanes, lane{Note: "and " + plural(leaders.omitted, "other broker")})
+		t.Lanes = append(t.Lanes, lane{Note: "and " + plural.Count(leaders.omitted, "other broker")})
 	}
 	return t
 }
@@ -71,7 +72,7 @@ func (t *timeline) addSteps(all *moments) {
 		if m.IsSampled {
 			b.Label += ": violations"
 		} else if m.Violations > 0 {
-			b.Label += ": " + plural(m.Violations, "violation")
+			b.Label += ": " + plural.Count(m.Violations, "violation")
 		}
 		switch {
 		case m.IsFault:

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/ister-mq/ister/internal/leaf/invocation"
+	"github.com/ister-mq/ister/internal/leaf/shellword"
 	"github.com/ister-mq/ister/scenarios/internal/secret"
 	"github.com/ister-mq/ister/setups"
 )
@@ -30,7 +31,7 @@ func saveRepro(dir string, o Options, secrets *secret.Scrubber) error {
 	}
 	main, files := o.Scenario.Files()
 	// The script runs the copy, wherever the directory is by then.
-	command := invocation.Runner + ` run "$(dirname "$0")"/` + ShellWord(sourceName+"/"+main) + " " + reproFlags(o)
+	command := invocation.Runner + ` run "$(dirname "$0")"/` + shellword.Quote(sourceName+"/"+main) + " " + reproFlags(o)
 	for name, source := range files {
 		text := []byte(secrets.Text(string(source)))
 		if !bytes.Equal(text, source) { // The copy lacks a secret, so only the original can be run.
@@ -80,7 +81,7 @@ func writeReproScript(dir, command string) error {
 	if invocation.Runner != invocation.ViaIster {
 		shift = "shift; " // The binary of cmd/scenario does not take the word scenario.
 	}
-	script := fmt.Sprintf(reproScript, strings.TrimPrefix(command, "ister "), ShellWord(self), shift)
+	script := fmt.Sprintf(reproScript, strings.TrimPrefix(command, "ister "), shellword.Quote(self), shift)
 	if err := os.WriteFile(filepath.Join(dir, reproName), []byte(script), 0o700); err != nil {
 		return fmt.Errorf("write the script that repeats the run: %w", err)
 	}
@@ -89,7 +90,7 @@ func writeReproScript(dir, command string) error {
 
 // repro is the command that runs the same again.
 func repro(o Options) string {
-	return cmp.Or(o.Repro, invocation.Runner+" run "+ShellWord(cmp.Or(o.Named, o.Scenario.ID))+" "+reproFlags(o))
+	return cmp.Or(o.Repro, invocation.Runner+" run "+shellword.Quote(cmp.Or(o.Named, o.Scenario.ID))+" "+reproFlags(o))
 }
 
 // reproFlags are the flags of that command.
@@ -114,19 +115,5 @@ func reproFlags(o Options) string {
 	for _, name := range names {
 		words = append(words, "--param", name+"="+o.Params[name])
 	}
-	for i, word := range words {
-		words[i] = ShellWord(word)
-	}
-	return strings.Join(words, " ")
-}
-
-// ShellWord quotes a word that a shell would not take as it is.
-func ShellWord(word string) string {
-	plain := func(r rune) bool {
-		return r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' || strings.ContainsRune("-_=,./:@%+", r)
-	}
-	if word != "" && strings.IndexFunc(word, func(r rune) bool { return !plain(r) }) < 0 {
-		return word
-	}
-	return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
+	return shellword.Join(words)
 }

@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/ister-mq/ister/internal/leaf/shellword"
 )
 
 // Each kind of command is repeated on each kind of installation. The programs are stand-ins that print how they
@@ -53,7 +55,7 @@ func TestReproScriptWorksHoweverIsterIsInstalled(t *testing.T) {
 				t.Fatal(err)
 			}
 			script, _ := os.ReadFile(filepath.Join(dir, reproName))
-			sh := exec.Command("sh", "-c", strings.Replace(string(script), ShellWord(self), "./maker", 1))
+			sh := exec.Command("sh", "-c", strings.Replace(string(script), shellword.Quote(self), "./maker", 1))
 			sh.Dir, sh.Env = dir, []string{"PATH=" + dir}
 			out, _ := sh.CombinedOutput()
 			want, status := map[string]string{runs: c.forRun, tests: c.forTest}[args], 3

@@ -18,6 +18,7 @@ import (
 	"github.com/ister-mq/ister/admin/cli"
 	"github.com/ister-mq/ister/admin/client"
 	"github.com/ister-mq/ister/admin/ports"
+	"github.com/ister-mq/ister/internal/leaf/shellword"
 	"github.com/ister-mq/ister/scenarios/internal/spec"
 	"github.com/ister-mq/ister/setups"
 )
@@ -81,7 +82,7 @@ func resolveAdmin(ctx context.Context, env *Env, with map[string]any) (map[strin
 		id, err := env.nodeID(ctx, b.Name)
 		return strconv.FormatInt(id, 10), err
 	})
-	with["command"] = []any{joinWords(words)}
+	with["command"] = []any{shellword.Join(words)}
 	return with, err
 }
 
@@ -102,7 +103,7 @@ func runAdmin(ctx context.Context, env *Env, in commandInputs) (commandOutputs, 
 			return commandOutputs{}, &EnvironmentError{fmt.Errorf(
 				"%s changes the cluster, which is somebody else's: use a setup that starts its own brokers", line.path)}
 		}
-		handle, err := env.BeginDisturbance(ctx, adminVerb, joinWords(line.words()))
+		handle, err := env.BeginDisturbance(ctx, adminVerb, shellword.Join(line.words()))
 		defer env.Recorder.EndDisturbance(handle)
 		if err != nil {
 			return commandOutputs{}, err

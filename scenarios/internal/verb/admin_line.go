@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -13,6 +12,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/ister-mq/ister/admin/cli"
+	"github.com/ister-mq/ister/internal/leaf/shellword"
 	"github.com/ister-mq/ister/internal/leaf/xslices"
 	"github.com/ister-mq/ister/scenarios/internal/spec"
 )
@@ -45,8 +45,8 @@ var (
 func parseAdmin(command []string) (line adminLine, err error) {
 	words := command
 	if len(command) == 1 {
-		if words, err = splitWords(command[0]); err != nil {
-			return line, err
+		if words, err = shellword.Split(command[0]); err != nil {
+			return line, &badInput{err.Error(), "write one whole command, and put such a word in quotes"}
 		}
 	}
 	if len(words) > 1 && words[0] == "ister" && words[1] == "admin" {
@@ -223,51 +223,4 @@ func (l adminLine) wantsNode(w adminWord) (id, address bool) {
 		strings.HasPrefix(l.path, "cluster preflight ") || l.takesOneID
 	takesAddress := l.path == "brokers add" || l.path == "cluster preflight join"
 	return takesIDs, takesAddress
-}
-
-var plainWord = regexp.MustCompile(`^[\w@%+=:,./-]+$`)
-
-// joinWords writes words as a shell, and splitWords, would read them again.
-func joinWords(words []string) string {
-	return strings.Join(xslices.Map(words, func(word string) string {
-		if plainWord.MatchString(word) {
-			return word
-		}
-		return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
-	}), " ")
-}
-
-// splitWords splits text at white space. Quotes and backslashes keep a word together, and nothing is expanded.
-func splitWords(text string) (words []string, err error) {
-	var word strings.Builder
-	var quote rune
-	isEscaped, isInWord := false, false
-	for _, c := range text + " " {
-		switch {
-		case isEscaped:
-			word.WriteRune(c)
-			isEscaped = false
-		case c == quote && quote != 0:
-			quote = 0
-		case c == '\\' && quote != '\'':
-			isEscaped, isInWord = true, true
-		case quote != 0:
-			word.WriteRune(c)
-		case c == '\'' || c == '"':
-			quote, isInWord = c, true
-		case strings.ContainsRune("|;&<>", c):
-			return nil, &badInput{fmt.Sprintf("no shell reads this command, so %c has no meaning", c),
-				"write one command, and read its output json; or put the word in quotes"}
-		case !strings.ContainsRune(" \t\r\n", c):
-			word.WriteRune(c)
-			isInWord = true
-		case isInWord:
-			words, isInWord = append(words, word.String()), false
-			word.Reset()
-		}
-	}
-	if isInWord {
-		return nil, &badInput{"the command ends within quotes, or with a backslash", "close them"}
-	}
-	return words, nil
 }

@@ -94,18 +94,6 @@ func TestListsOfCommandsNameCommands(t *testing.T) {
 	}
 }
 
-func TestWordsSurviveJoiningAndSplitting(t *testing.T) {
-	words := []string{"a", "", "two words", `it's`, `"q"`, `back\slash`, "a|b", "$HOME", "*"}
-	if got, err := splitWords(joinWords(words)); err != nil || !slices.Equal(got, words) {
-		t.Errorf("%q, %v", got, err)
-	}
-	for _, text := range []string{`a "b`, `a 'b`, `a\`, "a > b"} {
-		if got, err := splitWords(text); err == nil {
-			t.Errorf("%s gives %q", text, got)
-		}
-	}
-}
-
 func TestWholeNumbersInTextBecomeNumbers(t *testing.T) {
 	got := spec.ToValue(commandOutputs{decodeAll([]byte(`{"a": ["15", "-1", "007", "1.5", 2]}`))})
 	want := map[string]any{"json": map[string]any{"a": []any{int64(15), int64(-1), "007", "1.5", int64(2)}}}

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ister-mq/ister/internal/leaf/shellword"
 	"github.com/ister-mq/ister/internal/leaf/xslices"
 )
 
@@ -22,7 +23,7 @@ var (
 )
 
 func readShellLine(command string) (line shellLine) {
-	words, err := splitWords(command)
+	words, err := shellword.Split(command)
 	if err == nil && len(words) == 3 && shellName.MatchString(words[0]) && strings.HasPrefix(words[1], "-") {
 		return readShellLine(words[2])
 	}

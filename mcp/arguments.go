@@ -178,7 +178,6 @@ func validate(t *tool, raw json.RawMessage) (input, error) {
 		return in, err
 	}
 	args := t.allArguments()
-	t.useOwnNames(given, args)
 	names := make([]string, len(args))
 	for i, a := range args {
 		names[i] = a.name
@@ -189,7 +188,7 @@ func validate(t *tool, raw json.RawMessage) (input, error) {
 			if len(names) == 0 {
 				expected = "no arguments"
 			}
-			return in, &failure{Code: codeUnknownArgument, Message: fmt.Sprintf("%s has no argument %q%s", t.name, name, didYouMean(name, names)), Got: name, Expected: expected, Fix: t.corrected(given, name, closest(name, names))}
+			return in, &failure{Code: codeUnknownArgument, Message: fmt.Sprintf("%s has no argument %q%s", t.name, name, didYouMean(name, names)), Got: name, Expected: expected, Fix: t.corrected(given, name, spelling.Nearest(name, names))}
 		}
 	}
 	for _, a := range args {
@@ -345,25 +344,10 @@ func abridgeTo(text string, most int) string {
 }
 
 func didYouMean(text string, known []string) string {
-	if c := closest(text, known); c != "" {
+	if c := spelling.Nearest(text, known); c != "" {
 		return fmt.Sprintf("; did you mean %s?", c)
 	}
 	return ""
-}
-
-// closest finds the known word that text was probably meant to be, or "".
-func closest(text string, known []string) string {
-	best, bestDistance := "", 1+max(2, len(text)/3)
-	for _, k := range known {
-		d := spelling.Distance(strings.ToLower(text), k)
-		if strings.Contains(k, text) && len(text) > 2 || strings.Contains(text, k) && len(k) > 2 {
-			d = min(d, 2)
-		}
-		if d < bestDistance {
-			best, bestDistance = k, d
-		}
-	}
-	return best
 }
 
 func mustJSON(value any) json.RawMessage {

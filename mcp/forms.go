@@ -3,9 +3,7 @@ package mcp
 import (
 	"bytes"
 	"encoding/json"
-	"maps"
 	"math"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -17,16 +15,8 @@ import (
 // for what they leave out. This file turns each form that has one meaning into that of the schema. Whatever it does not
 // recognize stays as it is, and argument.parse refuses it.
 
-// synonyms are names that other tools have for the same argument.
-var synonyms = map[string][]string{
-	"node_id": {"broker_id"}, "broker_id": {"node_id"}, "group": {"group_id"}, "address": {"node_addr"},
-	"topic": {"name"}, "namespace": {"name"}, "query": {"about"}, "aspect": {"aspects"}, "parameters": {"params"},
-}
-
 // clamped are the arguments that only bound a call itself. A value beyond their range means the nearest one in it.
 var clamped = []string{"limit", "lines", "max_wait_s", "watch_s"}
-
-var wordStart = regexp.MustCompile(`([a-z0-9])([A-Z])`)
 
 // textOf reads a JSON string. It is false for any other value.
 func textOf(raw json.RawMessage) (text string, isText bool) {
@@ -58,40 +48,6 @@ func argumentsOf(raw json.RawMessage) (map[string]json.RawMessage, error) {
 		return nil, invalid("the arguments are no object", string(raw), "a JSON object")
 	}
 	return given, nil
-}
-
-// useOwnNames renames the given arguments that the tool has under another name, and drops those that ask for nothing.
-func (t *tool) useOwnNames(given map[string]json.RawMessage, args []argument) {
-	for _, name := range slices.Sorted(maps.Keys(given)) {
-		if slices.ContainsFunc(args, func(a argument) bool { return a.name == name }) {
-			continue
-		}
-		value := given[name]
-		snake := strings.ToLower(strings.ReplaceAll(wordStart.ReplaceAllString(name, "${1}_$2"), "-", "_"))
-		i := slices.IndexFunc(args, func(a argument) bool { return a.name == snake })
-		if i < 0 {
-			i = slices.IndexFunc(args, func(a argument) bool { return a.isAlsoCalled(snake) })
-		}
-		switchedTo := string(dryRunArgument.usualForm(value))
-		isSwitch := snake == dryRunArgument.name || snake == proveArgument.name
-		switch {
-		case i >= 0 && isBlank(given[args[i].name]):
-			given[args[i].name] = value
-		case isBlank(value), i < 0 && isSwitch && switchedTo == "false":
-		case snake == dryRunArgument.name && switchedTo == "true" && t.planned():
-			defer delete(given, "plan_id") // The plan is its dry run. A later name may still become plan_id.
-		default:
-			continue
-		}
-		delete(given, name)
-	}
-}
-
-func (a argument) isAlsoCalled(name string) bool {
-	if a.name == "name" { // That of a topic is no namespace's.
-		return name == "topic" && a.pattern == patternTopic || name == "namespace" && a.pattern == patternNamespace
-	}
-	return slices.Contains(synonyms[name], a.name)
 }
 
 // usualForm is a value in the form that the argument's schema gives.

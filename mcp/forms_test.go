@@ -51,7 +51,7 @@ func exampleOf(t *testing.T, a argument) (right string, others []string) {
 	return "", nil
 }
 
-// Each argument of each tool means the same in every form, and under its name in camel case.
+// Each argument of each tool means the same in every form.
 func TestEveryArgumentIsTakenAsAgentsSendIt(t *testing.T) {
 	t.Parallel()
 	s, tried := newTestServer(t, nil), 0
@@ -95,9 +95,6 @@ func TestEveryArgumentIsTakenAsAgentsSendIt(t *testing.T) {
 			for _, other := range others {
 				same(want, a.name, other)
 			}
-			if head, tail, has := strings.Cut(a.name, "_"); has {
-				same(want, head+strings.ToUpper(tail[:1])+tail[1:], right)
-			}
 			if !a.required {
 				same(read(a.name, ""), a.name, `""`)
 				same(read(a.name, ""), a.name, `null`)
@@ -118,14 +115,12 @@ func TestFormsKeepTheirMeaning(t *testing.T) {
 		{"scenario_list", `{"limit":0}`, "limit", `50`},
 		{startName, `{"scenario":"a","keep":true}`, "keep", `"always"`},
 		{startName, `{"scenario":"a","seed":"9007199254740993"}`, "seed", `9007199254740993`},
-		{"records_write", `{"topic":"a","values":"b, c"}`, "values", `["b, c"]`},
+		{"records_write", `{"name":"a","values":"b, c"}`, "values", `["b, c"]`},
 		{"records_write", `{"name":"a","values":[{"id": 1.50}]}`, "values", `["{\"id\":1.50}"]`},
 		{"records_write", `{"name":"a","values":""}`, "", ""},
 		{programName, `{"input":"a","command":"python3 app.py"}`, "command", `["python3","app.py"]`},
 		{programName, `{"input":"a","command":"a 'b c'"}`, "command", `["sh","-c","a 'b c'"]`},
-		{"brokers_unload", `{"node_id":3}`, "broker_id", `3`},
-		{"brokers_unload", `{"node_id":3,"broker_id":4}`, "", ""},
-		{"topics_delete", `{"name":"a","dry_run":true,"planId":"x"}`, "plan_id", `null`},
+		{"brokers_unload", `{"node_id":3}`, "", ""},
 		{"topics_delete", `{"namespace":"a"}`, "", ""},
 		{"records_write", `{"name":"a","values":["b"],"dry_run":true}`, "", ""},
 		{"topics_create", `{"name":"a","partitions":100000}`, "", ""},

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/ister-mq/ister/internal/leaf/plural"
+	"github.com/ister-mq/ister/internal/leaf/spelling"
 	"github.com/ister-mq/ister/scenarios"
 )
 
@@ -103,7 +104,7 @@ func (s *Server) scenario(id string) (*scenarios.Listed, error) {
 		}
 	}
 	f := &failure{Code: codeScenarioUnknown, Message: fmt.Sprintf("no scenario is called %s%s", id, didYouMean(id, ids)), Got: id, Expected: "one of: " + strings.Join(ids, ", "), Fix: &fix{Tool: "scenario_list", Args: map[string]any{}}}
-	if right := closest(id, ids); right != "" {
+	if right := spelling.Nearest(id, ids); right != "" {
 		f.Fix = &fix{Tool: "scenario_show", Args: map[string]any{"scenario": right}}
 	}
 	return nil, f

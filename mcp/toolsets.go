@@ -122,6 +122,8 @@ func enableToolset(_ context.Context, s *Server, in input) (*answer, error) {
 		}
 		if s.hasFixedList {
 			added = s.unlisted(name)
+			// A client may wait for this before it goes on. It then lists the same tools.
+			s.mcp.SendNotificationToAllClients(string(protocol.MethodNotificationToolsListChanged), nil)
 		} else {
 			added = s.enable(name)
 		}

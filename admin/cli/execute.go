@@ -87,7 +87,7 @@ func flagError(command *cobra.Command, err error) error {
 			names = append(names, "--"+f.Name)
 		}
 	})
-	if near := nearest(got, names); near != "" {
+	if near := spelling.Nearest(got, names); near != "" {
 		out.advice = "did you mean " + near + "?"
 	} else {
 		slices.Sort(names)
@@ -120,7 +120,7 @@ func group(command *cobra.Command, args []string) error {
 	out := &usageError{message: fmt.Sprintf("unknown command %q of %q", args[0], command.CommandPath()), command: command.CommandPath()}
 	if line := equivalents[command.Name()+" "+args[0]]; line != "" {
 		out.advice = "did you mean `" + line + "`?"
-	} else if near := nearest(args[0], names); near != "" {
+	} else if near := spelling.Nearest(args[0], names); near != "" {
 		out.advice = fmt.Sprintf("did you mean %q?", command.CommandPath()+" "+near)
 	} else {
 		out.advice = "expected one of " + strings.Join(names, ", ")
@@ -154,15 +154,4 @@ func oneArgument(name, example string) cobra.PositionalArgs {
 		}
 		return nil
 	}
-}
-
-// nearest is the candidate that is close enough to what was typed, or "".
-func nearest(got string, candidates []string) string {
-	best, bestDistance := "", len(strings.TrimLeft(got, "-"))/2+1
-	for _, c := range candidates {
-		if d := spelling.Distance(strings.ToLower(got), c); d < bestDistance {
-			best, bestDistance = c, d
-		}
-	}
-	return best
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/ister-mq/ister/admin/adminv1"
+	"github.com/ister-mq/ister/internal/leaf/spelling"
 	"github.com/ister-mq/ister/internal/leaf/userinput"
 )
 
@@ -58,7 +59,7 @@ func (v choiceValue) Set(text string) error {
 		return nil
 	}
 	message := "expected " + strings.Join(v.allowed, ", ")
-	if near := nearest(text, v.allowed); near != "" {
+	if near := spelling.Nearest(text, v.allowed); near != "" {
 		message += fmt.Sprintf("; did you mean %s?", near)
 	}
 	return fmt.Errorf("%s", message)

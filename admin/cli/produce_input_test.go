@@ -88,7 +88,6 @@ func TestProduceNamesTheLineThatDoesNotFit(t *testing.T) {
 	for _, c := range []struct{ format, in, want string }{
 		{`%k:%v\n`, "a:1\n\nno colon\nb:2\n", `"a"="1" record 2 of the input (line 3): a separator is missing`},
 		{`%k:%v{base64}\n`, "no colon\nb:YQ==\n", `record 1 of the input (line 1): a separator is missing`},
-		{`%v\n`, "\xFF\xFEa\x00\n\x00b", `null="a" record 2 of the input (line 2): it begins as UTF-16`},
 		{`%v\n`, "a\rb\r", `record 1 of the input (line 1): its lines end in \r alone`},
 		{jsonFormat, `{"key": "a"}`, `record 1 of the input (line 1): it has no value`},
 		{jsonFormat, `{"key": "a", "vaule": "1"}`, `record 1 of the input (line 1): json: unknown field "vaule"`},

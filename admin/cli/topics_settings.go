@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/ister-mq/ister"
-
+	"github.com/ister-mq/ister/internal/leaf/spelling"
 	"github.com/ister-mq/ister/internal/leaf/xslices"
 )
 
@@ -64,7 +64,7 @@ A value in brackets is the default of non_reliable topics.`,
 				all = slices.DeleteFunc(all, func(s setting) bool { return !strings.Contains(s.Name, strings.ToLower(args[0])) })
 				if len(all) == 0 {
 					out := misuse(command, fmt.Sprintf("no setting is called %s", args[0]), "see `topics settings` for all")
-					if near := nearest(args[0], names); near != "" {
+					if near := spelling.Nearest(args[0], names); near != "" {
 						out.advice = "did you mean " + near + "?"
 					}
 					return out

@@ -136,7 +136,8 @@ func (j *judge) deadLetters(n Node) (waiting int) {
 		case series == `ister_share_dead_letters_total{content="without_record"}`:
 			j.found(Info, "DEAD_LETTERS_INCOMPLETE", node(n.ID),
 				"their header __dlq.errors.omitted and the broker's log say why, and where the records were",
-				"%s has written %s without the record since its start", broker(n.ID), plural.Count(value, "dead letter"))
+				"%s has written %s without the record since its start",
+				broker(n.ID), plural.Count(value, "dead letter"))
 		}
 	}
 	return waiting

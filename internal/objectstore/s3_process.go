@@ -9,8 +9,8 @@ import (
 	"runtime"
 	"strings"
 	"time"
-	"unicode"
 
+	"github.com/google/shlex"
 	"github.com/minio/minio-go/v7/pkg/credentials"
 )
 
@@ -63,9 +63,13 @@ func (p *processProvider) Retrieve() (credentials.Value, error) {
 }
 
 func (p *processProvider) run() ([]byte, error) {
-	words, err := profileWords(p.command)
+	line := p.command
+	if runtime.GOOS == "windows" { // A backslash there is part of a path, and escapes nothing.
+		line = strings.ReplaceAll(line, `\`, `\\`)
+	}
+	words, err := shlex.Split(line)
 	if err != nil {
-		return nil, err
+		return nil, errors.New("got an open quote or a backslash at the end, expected a whole command")
 	}
 	if len(words) == 1 {
 		if _, err := exec.LookPath(words[0]); err != nil {
@@ -90,45 +94,4 @@ func (p *processProvider) run() ([]byte, error) {
 		return nil, fmt.Errorf("%s: %w: %.300q", words[0], err, strings.TrimSpace(string(exit.Stderr)))
 	}
 	return nil, err
-}
-
-// profileWords splits text of the AWS files at white space. Quotes and backslashes work as in a shell, but nothing is
-// expanded, and there are no operators. A word that begins with # or ; begins a comment.
-func profileWords(text string) (words []string, err error) {
-	var word strings.Builder
-	var quote rune
-	var isEscaped, isInWord bool
-	for _, c := range text + " " {
-		switch {
-		case isEscaped:
-			if quote != 0 && c != quote && c != '\\' {
-				word.WriteByte('\\')
-			}
-			word.WriteRune(c)
-			isEscaped = false
-		case c == '\\' && quote != '\'' && runtime.GOOS != "windows":
-			isEscaped = true
-			isInWord = true
-		case quote != 0 && c == quote:
-			quote = 0
-		case quote != 0:
-			word.WriteRune(c)
-		case c == '\'' || c == '"':
-			quote = c
-			isInWord = true
-		case !isInWord && (c == '#' || c == ';'):
-			return words, nil
-		case !unicode.IsSpace(c):
-			word.WriteRune(c)
-			isInWord = true
-		case isInWord:
-			words = append(words, word.String())
-			word.Reset()
-			isInWord = false
-		}
-	}
-	if isInWord {
-		return nil, errors.New("got an open quote or a backslash at the end, expected a whole command")
-	}
-	return words, nil
 }

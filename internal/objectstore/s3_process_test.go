@@ -46,11 +46,11 @@ func TestCredentialProcessTakesEverySpellingOfACommand(t *testing.T) {
 	commands := map[string]string{`"` + plain + ` a b"`: "<a><b>"}
 	for _, program := range []string{plain, `"` + spaced + `"`, "'" + spaced + "'", escaped} {
 		for arguments, want := range map[string]string{
-			"":                         "",
-			"a \t b # comment":         "<a><b>",
-			`"a b" --c='d "e"' ""`:     `<a b><--c=d "e"><>`,
-			`"a; b #c" d#e`:            "<a; b #c><d#e>",
-			`"a\b\"" $HOME ?a&b %(c)s`: `<a\b"><$HOME><?a&b><%(c)s>`,
+			"":                          "",
+			"a \t b # comment":          "<a><b>",
+			`"a b" --c='d "e"' ""`:      `<a b><--c=d "e"><>`,
+			`"a; b #c" d#e`:             "<a; b #c><d#e>",
+			`"a\\b\"" $HOME ?a&b %(c)s`: `<a\b"><$HOME><?a&b><%(c)s>`,
 		} {
 			commands[program+" "+arguments] = want
 		}

@@ -131,7 +131,8 @@ func (l *list) homes(im *metadata.Image, leaving []model.NodeID, grow advice) {
 			}
 			l.advise(refusal.InvalidReplicas, refusal.OfTopic(t.Name),
 				fmt.Sprintf("topic %s wants %s and %s would be left that can hold them",
-					t.Name, plural.Count(max(t.DesiredReplicas, needed), "replica"), plural.Count(left, "node")), remedy)
+					t.Name, plural.Count(max(t.DesiredReplicas, needed), "replica"), plural.Count(left, "node")),
+				remedy)
 			break
 		}
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/refusal"
+	"github.com/ister-mq/ister/internal/leaf/spelling"
 )
 
 func init() {
@@ -137,7 +138,7 @@ func checkBrokerConfig(node model.NodeID, config map[string]string) error {
 // ErrUnknownBrokerSetting refuses a name that BrokerKeys lacks, and says which one may be meant.
 func ErrUnknownBrokerSetting(name string) error {
 	advice := "see `ister admin config list` for those they have"
-	if near := nearestName(name, brokerNames); near != "" {
+	if near := spelling.Nearest(name, brokerNames); near != "" {
 		advice = "did you mean " + near + "?"
 	}
 	for _, k := range BrokerKeys {

@@ -187,32 +187,15 @@ func CheckConfig(config map[string]string) error {
 	return nil
 }
 
-// typosMax is by how many letters a name may differ from the setting that is suggested for it.
-const typosMax = 3
-
 func errUnknownSetting(name string) error {
 	if instead, ok := formerSettings[name]; ok {
 		return refusal.New(refusal.InvalidConfig, name, fmt.Sprintf("setting %q was removed from Kafka with version 4", name), instead)
 	}
 	advice := "use one of " + strings.Join(settingNames, ", ")
-	if near := nearestName(name, settingNames); near != "" {
+	if near := spelling.Nearest(name, settingNames); near != "" {
 		advice = "did you mean " + near + "?"
 	}
 	return refusal.New(refusal.InvalidConfig, name, fmt.Sprintf("setting %q is not known", name), advice)
-}
-
-// nearestName returns the known name that a misspelt one stands for, or "".
-func nearestName(name string, names []string) string {
-	near, least := "", typosMax+1
-	for _, known := range names {
-		if len(name) > len(known)+typosMax {
-			continue // Clients choose the name, and a long one is costly to compare.
-		}
-		if typos := spelling.Distance(name, known); typos < least {
-			near, least = known, typos
-		}
-	}
-	return near
 }
 
 // Setting is the value in force and whether it was set explicitly.

@@ -209,14 +209,9 @@ func describe(v *yaml.Node) string {
 
 // suggestion names the nearest key, or all of them.
 func suggestion(key string) string {
-	best, bestDistance := "", len(key)/2+1
-	for _, s := range Settings {
-		if d := spelling.Distance(key, s.Key()); d < bestDistance {
-			best, bestDistance = s.Key(), d
-		}
-	}
-	if best != "" {
+	keys := xslices.Map(Settings, Setting.Key)
+	if best := spelling.Nearest(key, keys); best != "" {
 		return fmt.Sprintf("did you mean %q?", best)
 	}
-	return "expected one of " + strings.Join(xslices.Map(Settings, Setting.Key), ", ")
+	return "expected one of " + strings.Join(keys, ", ")
 }

@@ -34,12 +34,14 @@ func Heal(w World) (Plan, error) {
 		}
 		if offline > 0 {
 			s.find(refusal.NotInSync, SeverityWarning, refusal.OfTopic(t.Name),
-				fmt.Sprintf("%s offline and cannot be copied", plural.Phrase(offline, "partition is", "partitions are")),
+				fmt.Sprintf("%s offline and cannot be copied",
+					plural.Phrase(offline, "partition is", "partitions are")),
 				"bring back a node that was in sync")
 		}
 		if short > 0 {
 			s.find(refusal.NoPlacement, SeverityWarning, refusal.OfTopic(t.Name),
-				fmt.Sprintf("%s fewer than the desired %s: %s", plural.Phrase(short, "partition has", "partitions have"),
+				fmt.Sprintf("%s fewer than the desired %s: %s",
+					plural.Phrase(short, "partition has", "partitions have"),
 					plural.Count(t.DesiredReplicas, "replica"), s.homesLeft(model.NoNode)),
 				"add or activate a node")
 		}

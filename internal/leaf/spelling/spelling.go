@@ -1,28 +1,39 @@
-// Package spelling compares words, for those who mistyped one.
+// Package spelling finds the word that somebody meant to type.
 package spelling
 
-// Distance counts the letters to put in, take out, change or swap with their neighbour to make
-// one word of another.
-func Distance(a, b string) int {
-	rows := make([][]int, len(a)+1)
-	for i := range rows {
-		rows[i] = make([]int, len(b)+1)
-		rows[i][0] = i
+import (
+	"cmp"
+	"strings"
+
+	"github.com/hbollon/go-edlib"
+)
+
+const (
+	// typosMax bounds how far a long word may be from its suggestion. Otherwise a third of a word may be wrong.
+	typosMax = 3
+	// wordBytesMax bounds the work, since clients choose the word.
+	wordBytesMax = 128
+)
+
+// Nearest returns the known word that a mistyped one probably stands for, or "". A typo is a letter that is missing,
+// extra, wrong, or swapped with its neighbour. Case does not count, and of equally near words the first wins. If none
+// is near, a word that begins with the typed one will do.
+func Nearest(word string, known []string) string {
+	if len(word) > wordBytesMax {
+		return ""
 	}
-	for j := range rows[0] {
-		rows[0][j] = j
-	}
-	for i := 1; i <= len(a); i++ {
-		for j := 1; j <= len(b); j++ {
-			cost := 1
-			if a[i-1] == b[j-1] {
-				cost = 0
-			}
-			rows[i][j] = min(rows[i-1][j]+1, rows[i][j-1]+1, rows[i-1][j-1]+cost)
-			if i > 1 && j > 1 && a[i-1] == b[j-2] && a[i-2] == b[j-1] {
-				rows[i][j] = min(rows[i][j], rows[i-2][j-2]+1)
-			}
+	word = strings.ToLower(word)
+	letters := len(strings.TrimLeft(word, "-")) // The dashes of a flag are always right.
+	nearest, least := "", min(typosMax, max(1, (letters+1)/3))+1
+	completion := ""
+	for _, candidate := range known {
+		lower := strings.ToLower(candidate)
+		if typos := edlib.OSADamerauLevenshteinDistance(word, lower); typos < least {
+			nearest, least = candidate, typos
+		}
+		if completion == "" && letters > 1 && strings.HasPrefix(lower, word) {
+			completion = candidate
 		}
 	}
-	return rows[len(a)][len(b)]
+	return cmp.Or(nearest, completion)
 }

@@ -1,14 +1,19 @@
 package spelling
 
-import "testing"
+import (
+	"strings"
+	"testing"
+)
 
-func TestDistance(t *testing.T) {
-	for _, c := range []struct {
-		a, b string
-		want int
-	}{{"", "", 0}, {"", "ab", 2}, {"broker", "broker", 0}, {"brokr", "broker", 1}, {"borker", "broker", 1}, {"topic", "group", 5}} {
-		if got := Distance(c.a, c.b); got != c.want || Distance(c.b, c.a) != got {
-			t.Errorf("%q and %q: %d, expected %d both ways", c.a, c.b, got, c.want)
+func TestNearest(t *testing.T) {
+	known := []string{"run", "runs", "--dry-run", "--wait", "on-failure", "DISK_FULL", "retention.ms", "retention.bytes"}
+	for word, want := range map[string]string{
+		"rum": "run", "rnu": "run", "runs": "runs", "--dryrun": "--dry-run", "--what": "", "on-fail": "on-failure",
+		"disk_ful": "DISK_FULL", "retention.msec": "retention.ms", "retention.byte": "retention.bytes",
+		"retention.minutes.max": "", "": "", "x": "", strings.Repeat("run", 1<<20): "",
+	} {
+		if got := Nearest(word, known); got != want {
+			t.Errorf("%.20q: got %q, want %q", word, got, want)
 		}
 	}
 }

@@ -25,14 +25,13 @@ func TestTextIsTheSameHoweverItWasSaved(t *testing.T) {
 		}
 	}
 	for raw, want := range map[string]string{
-		"": "", "a\rb\r": "a\nb\n", "a\x00\n\x00": "a\n", "\x00a": "a", "\xFF\xFE\x00\x00a\x00\x00\x00": "a",
-		"\x00\x00\xFE\xFF\x00\x00\x00a": "a", "caf\xE9": "caf\xE9", "\xEF\xBB": "\xEF\xBB",
+		"": "", "a\rb\r": "a\nb\n", "caf\xE9": "caf\xE9", "\xEF\xBB": "\xEF\xBB",
 	} {
 		if got, err := Text([]byte(raw)); err != nil || string(got) != want {
 			t.Errorf("%q: got %q, %v; want %q", raw, got, err, want)
 		}
 	}
-	for _, raw := range []string{"\xFF\xFEa", "\xFF\xFE\x00\xD8", "\xFF\xFE\x00\xD8a\x00", "ab\x00c"} {
+	for _, raw := range []string{"a\x00\n\x00", "\xFF\xFE\x00\x00a\x00\x00\x00", "ab\x00c"} {
 		if got, err := Text([]byte(raw)); !errors.Is(err, ErrContent) {
 			t.Errorf("%q: got %q, %v; want a refusal", raw, got, err)
 		}

@@ -57,8 +57,8 @@ func keysOf(node *yaml.Node, what string, known ...string) (map[string]*yaml.Nod
 		if fields[key] = pair[1]; len(known) == 0 || slices.Contains(known, key) {
 			continue
 		}
-		if i := slices.IndexFunc(known, func(k string) bool { return spelling.Distance(key, k) <= 2 }); i >= 0 {
-			return nil, wrongAt(pair[0], "%s has no key %q: did you mean %s?", what, key, known[i])
+		if near := spelling.Nearest(key, known); near != "" {
+			return nil, wrongAt(pair[0], "%s has no key %q: did you mean %s?", what, key, near)
 		}
 		return nil, wrongAt(pair[0], "%s has no key %q: expected %s", what, key, strings.Join(known, ", "))
 	}

@@ -206,7 +206,8 @@ func printExploration(out io.Writer, r explore.Result) {
 		say("\n%s", text.Line(r.Error))
 	}
 	took := (time.Duration(r.TookMS) * time.Millisecond).Round(time.Second)
-	say("\n%s  %s in %s, seed %d", strings.ToUpper(string(r.Verdict)), plural.Count(len(r.Findings), "finding"), took, r.Seed)
+	say("\n%s  %s in %s, seed %d",
+		strings.ToUpper(string(r.Verdict)), plural.Count(len(r.Findings), "finding"), took, r.Seed)
 	say("  runs:   %d passed, %d failed, %d inconclusive, %d in all", r.Passed, r.Failed, r.Inconclusive, r.Runs)
 	say("  pairs:  %d of %d tried, %d of them new", r.PairsTried, r.Pairs, r.PairsTried-r.PairsBefore)
 }

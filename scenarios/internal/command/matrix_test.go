@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -156,14 +157,18 @@ func TestWorkflowsCallWhatThereIs(t *testing.T) {
 				if isEvidence && (step.If != "always()" || step.With["path"] == nil) {
 					t.Errorf("%s: %s: evidence is kept only sometimes: %+v", file, id, step)
 				}
-				for _, line := range strings.Split(step.Run, "\n") {
-					for _, words := range skills.ShellCommands(strings.TrimPrefix(strings.TrimSpace(line), "$SUDO ")) {
-						if len(words) > 1 && (words[0] == "make" || words[0] == "go" || strings.HasPrefix(words[0], "bin/")) {
-							ours++
-						}
-						if message := tree.CheckWords(words, false); message != "" {
-							t.Errorf("%s: %s: %s", file, id, message)
-						}
+				script := regexp.MustCompile(`\$\{\{.*?\}\}`).ReplaceAllString(step.Run, "$$VALUE")
+				commands, err := skills.ShellCommands(strings.ReplaceAll(script, "$SUDO ", ""))
+				if err != nil {
+					t.Errorf("%s: %s: %v", file, id, err)
+				}
+				for _, command := range commands {
+					words := command.Words
+					if len(words) > 1 && (words[0] == "make" || words[0] == "go" || strings.HasPrefix(words[0], "bin/")) {
+						ours++
+					}
+					if message := tree.CheckWords(words, false); message != "" {
+						t.Errorf("%s: %s: %s", file, id, message)
 					}
 				}
 			}

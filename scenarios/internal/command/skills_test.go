@@ -132,17 +132,18 @@ func TestShellCommands(t *testing.T) {
 	for line, want := range map[string]string{
 		"a b # c":         "a b",
 		`a "b # c" 'd;e'`: "a b # c d;e",
-		"for i in $(seq 12); do x $i > f; done | y": "seq 12/for i in $OPEN/x $i/y",
+		"for i in $(seq 12); do x $i > f; done | y": "seq 12/x $OPEN/y",
 		"x --id <node id> 2>&1 && y || z &":         "x --id OPEN/y/z",
-		`echo "k$((i % 8)):$i"; A=1 b`:              "echo k$((i % 8)):$i/A=1 b",
+		`echo "k$((i % 8)):$i"; A=1 b`:              "echo k$OPEN:$OPEN/b",
 		"":                                          "",
 	} {
 		var got []string
-		for _, words := range skills.ShellCommands(line) {
-			got = append(got, strings.Join(words, " "))
+		commands, err := skills.ShellCommands(line)
+		for _, command := range commands {
+			got = append(got, strings.Join(command.Words, " "))
 		}
-		if strings.Join(got, "/") != want {
-			t.Errorf("%q: %q, want %q", line, strings.Join(got, "/"), want)
+		if err != nil || strings.Join(got, "/") != want {
+			t.Errorf("%q: %q (%v), want %q", line, strings.Join(got, "/"), err, want)
 		}
 	}
 }

@@ -31,7 +31,8 @@ func saveRepro(dir string, o Options, secrets *secret.Scrubber) error {
 	}
 	main, files := o.Scenario.Files()
 	// The script runs the copy, wherever the directory is by then.
-	command := invocation.Runner + ` run "$(dirname "$0")"/` + shellword.Quote(sourceName+"/"+main) + " " + reproFlags(o)
+	command := invocation.Runner + ` run "$(dirname "$0")"/` + shellword.Quote(sourceName+"/"+main) +
+		" " + reproFlags(o)
 	for name, source := range files {
 		text := []byte(secrets.Text(string(source)))
 		if !bytes.Equal(text, source) { // The copy lacks a secret, so only the original can be run.

@@ -9,9 +9,11 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+	"mvdan.cc/sh/v3/syntax"
 
 	"github.com/ister-mq/ister/admin/cli"
 	"github.com/ister-mq/ister/internal/leaf/practice"
+	"github.com/ister-mq/ister/internal/leaf/xslices"
 	"github.com/ister-mq/ister/scenarios/internal/catalog"
 	"github.com/ister-mq/ister/scenarios/internal/spec"
 )
@@ -21,7 +23,7 @@ import (
 var mounted = []string{"broker", "prove", "kafka", "top", "certs", "health", "mcp", "operate", "test", "dev", "practice", "version", "help", "completion"}
 
 var (
-	placeholder = regexp.MustCompile(`<[a-zA-Z][^<>|` + "`" + `]*>`)
+	placeholder = regexp.MustCompile("<[a-zA-Z][^<>|`\n]*>")
 	inlineCode  = regexp.MustCompile("`([^`\n]+)`")
 	assignment  = regexp.MustCompile(`^[A-Za-z_]\w*=`)
 	capitals    = regexp.MustCompile(`^[A-Z][A-Z_0-9-]*$`)
@@ -32,34 +34,34 @@ var (
 // code, and holds those of this product against the command trees.
 func (tree *Tree) checkCommands(s skill) spec.Problems {
 	var problems spec.Problems
-	report := func(line int, message string) {
-		problems = append(problems, s.problem(line, ruleSkillCommand, message, ""))
-	}
-	inBlock, shell, from := false, false, ""
-	for i, line := range strings.Split(s.text, "\n") {
-		if fence, ok := strings.CutPrefix(strings.TrimSpace(line), "```"); ok {
-			inBlock, shell, from = !inBlock, fence == "bash" || fence == "sh", ""
-			continue
+	// check returns an error for text that is no script. Its first line is the one after line `before` of the skill.
+	check := func(script string, before int, groupsToo bool) error {
+		commands, err := ShellCommands(script)
+		for _, command := range commands {
+			if message := tree.CheckWords(command.Words, groupsToo); message != "" {
+				problems = append(problems, s.problem(before+command.Line, ruleSkillCommand, message, ""))
+			}
 		}
+		return err
+	}
+	lines := strings.Split(s.text, "\n")
+	start, language := 0, "" // of the block that is open; start is the number of its fence's line, or 0
+	for i, line := range lines {
+		fence, isFence := strings.CutPrefix(strings.TrimSpace(line), "```")
 		switch {
-		case inBlock && shell:
-			if rest, continued := strings.CutSuffix(line, `\`); continued {
-				from += rest
-				continue
-			}
-			for _, words := range ShellCommands(from + line) {
-				if message := tree.CheckWords(words, false); message != "" {
-					report(i+1, message)
+		case isFence && start == 0:
+			start, language = i+1, fence
+		case isFence:
+			if language == "bash" || language == "sh" {
+				if err := check(strings.Join(lines[start:i], "\n"), start, false); err != nil {
+					message := "bash cannot read this block: " + err.Error()
+					problems = append(problems, s.problem(start, ruleSkillCommand, message, ""))
 				}
 			}
-			from = ""
-		case !inBlock:
-			for _, m := range inlineCode.FindAllStringSubmatch(line, -1) {
-				for _, words := range ShellCommands(strings.ReplaceAll(m[1], `\|`, "|")) {
-					if message := tree.CheckWords(words, true); message != "" {
-						report(i+1, message)
-					}
-				}
+			start = 0
+		case start == 0:
+			for _, code := range inlineCode.FindAllStringSubmatch(line, -1) {
+				_ = check(strings.ReplaceAll(code[1], `\|`, "|"), i, true) // Most inline code is no command.
 			}
 		}
 	}
@@ -69,7 +71,7 @@ func (tree *Tree) checkCommands(s skill) spec.Problems {
 // CheckWords says what is wrong with one command; "" for nothing, and for
 // commands of others. In running text a group of commands may be named alone.
 func (tree *Tree) CheckWords(words []string, groupsToo bool) string {
-	for len(words) > 0 && assignment.MatchString(words[0]) {
+	for len(words) > 0 && (assignment.MatchString(words[0]) || words[0] == "sudo") {
 		words = words[1:]
 	}
 	if len(words) >= 3 && words[0] == "go" && words[1] == "run" {
@@ -224,102 +226,42 @@ func open(value string) bool {
 // redirections.
 const openWord = "OPEN"
 
-// ShellCommands splits one line of shell into its commands, those in $(...)
-// included. It knows quotes, comments, separators and redirections; nothing else
-// is needed to find which command is called.
-func ShellCommands(line string) [][]string {
-	l := &shellLine{text: placeholder.ReplaceAllString(line, openWord)}
-	l.scan()
-	return l.commands
+// ShellCommand is a simple command of a script.
+type ShellCommand struct {
+	Line  int // from 1
+	Words []string
 }
 
-type shellLine struct {
-	text     string
-	commands [][]string
-	words    []string
-	word     strings.Builder
-	started  bool
-	skip     bool // the next word is the target of a redirection
-}
-
-// endWord closes the current word. Words that only open a block are dropped.
-func (l *shellLine) endWord() {
-	if !l.started {
-		return
+// ShellCommands returns the simple commands of a bash script, also those in loops and in $(...). Their words have no
+// quotes, and an expansion in them reads $OPEN.
+func ShellCommands(script string) ([]ShellCommand, error) {
+	file, err := syntax.NewParser().Parse(strings.NewReader(placeholder.ReplaceAllString(script, openWord)), "")
+	if err != nil {
+		return nil, err
 	}
-	word := l.word.String()
-	l.word.Reset()
-	l.started = false
-	switch {
-	case l.skip:
-		l.skip = false
-	case len(l.words) == 0 && slices.Contains([]string{"do", "then", "else", "if", "while", "!", "{", "(", "done", "fi", "time", "sudo"}, word):
-	default:
-		l.words = append(l.words, word)
-	}
+	var commands []ShellCommand
+	syntax.Walk(file, func(node syntax.Node) bool {
+		if call, isCall := node.(*syntax.CallExpr); isCall && len(call.Args) > 0 {
+			words := xslices.Map(call.Args, func(word *syntax.Word) string { return literal(word.Parts) })
+			commands = append(commands, ShellCommand{int(call.Pos().Line()), words})
+		}
+		return true
+	})
+	return commands, nil
 }
 
-func (l *shellLine) endCommand() {
-	l.endWord()
-	if len(l.words) > 0 {
-		l.commands = append(l.commands, l.words)
-	}
-	l.words, l.skip = nil, false
-}
-
-func (l *shellLine) scan() {
-	for i := 0; i < len(l.text); i++ {
-		c := l.text[i]
-		switch {
-		case c == '\'' || c == '"':
-			end := strings.IndexByte(l.text[i+1:], c)
-			if end < 0 {
-				end = len(l.text) - i - 1
-			}
-			l.started = true
-			l.word.WriteString(l.text[i+1 : i+1+end])
-			i += end + 1
-		case c == '$' && strings.HasPrefix(l.text[i:], "$("):
-			end := closing(l.text, i+1)
-			if !strings.HasPrefix(l.text[i:], "$((") {
-				l.commands = append(l.commands, ShellCommands(l.text[i+2:min(end, len(l.text))])...)
-			}
-			l.started = true
-			l.word.WriteString("$OPEN")
-			i = end
-		case c == '#' && !l.started:
-			l.endCommand()
-			return
-		case c == ' ' || c == '\t':
-			l.endWord()
-		case c == '>' || c == '<':
-			l.word.Reset() // a file descriptor, as in 2>
-			l.started, l.skip = false, true
-			for i+1 < len(l.text) && (l.text[i+1] == '>' || l.text[i+1] == '&') {
-				i++
-			}
-		case c == ';' || c == '|' || c == '&' || c == '(' || c == ')':
-			l.endCommand()
+func literal(parts []syntax.WordPart) (text string) {
+	for _, part := range parts {
+		switch part := part.(type) {
+		case *syntax.Lit:
+			text += part.Value
+		case *syntax.SglQuoted:
+			text += part.Value
+		case *syntax.DblQuoted:
+			text += literal(part.Parts)
 		default:
-			l.started = true
-			l.word.WriteByte(c)
+			text += "$" + openWord
 		}
 	}
-	l.endCommand()
-}
-
-// closing is the index of the ) that closes the ( at open, or the length.
-func closing(text string, open int) int {
-	depth := 0
-	for i := open; i < len(text); i++ {
-		switch text[i] {
-		case '(':
-			depth++
-		case ')':
-			if depth--; depth == 0 {
-				return i
-			}
-		}
-	}
-	return len(text)
+	return text
 }

@@ -102,26 +102,10 @@ func (ps Problems) sorted() Problems {
 	return ps
 }
 
-// suggestMax bounds a word for which a near one is looked for.
-const suggestMax = 64
-
 // Suggest returns "did you mean X?" for the nearest known word, or the list of
 // known words when none is near and the list is short.
 func Suggest(word string, known []string) string {
-	best, bestDistance := "", max(1, (len(word)+1)/3)+1 // a third of the word may be wrong
-	for _, k := range known {
-		if len(word) > suggestMax {
-			break
-		}
-		d := spelling.Distance(word, k)
-		if len(word) > 1 && strings.HasPrefix(k, word) {
-			d = 1
-		}
-		if d < bestDistance {
-			best, bestDistance = k, d
-		}
-	}
-	if best != "" {
+	if best := spelling.Nearest(word, known); best != "" {
 		return "did you mean " + best + "?"
 	}
 	if len(known) > 0 && len(known) <= 12 {

@@ -8,4 +8,5 @@
 //	fetch.go    reads, and the memory that they may hold
 //	offsets.go  offsets by time and by leader epoch, and deletions
 //	storage.go  the data directory and the producers of a partition
+//	view.go     the cluster as one node sees it
 package dataapi

@@ -5,7 +5,7 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"github.com/ister-mq/ister/broker/internal/kafka"
+	"github.com/ister-mq/ister/broker/internal/dataapi"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/peer"
@@ -13,19 +13,16 @@ import (
 	"github.com/ister-mq/ister/internal/leaf/sleep"
 )
 
-var (
-	_ kafka.Data        = (*Plane)(nil)
-	_ peer.FetchHandler = (*Plane)(nil)
-)
+var _ peer.FetchHandler = (*Plane)(nil)
 
 // View implements kafka.Backend. It is the control plane's newest image, which
 // can be a moment ahead of what the replicas here have carried out.
-func (p *Plane) View() kafka.View {
+func (p *Plane) View() dataapi.View {
 	self, _ := p.control.Self()
 	controller, _ := p.control.Controller()
 	im := p.control.Image()
 	gone, _ := p.gone.Load().([]model.NodeID)
-	return kafka.View{
+	return dataapi.View{
 		Image: im, Self: self, Controller: controller,
 		Replaying: !p.ready.Load() && !p.current(im), Stale: !p.control.LeaseValid(), Gone: gone,
 	}

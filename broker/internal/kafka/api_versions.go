@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/ister-mq/ister/broker/internal/dataapi"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/internal/leaf/xslices"
 )
@@ -55,7 +56,7 @@ func apiVersions(_ context.Context, l *listener, req *kmsg.ApiVersionsRequest, r
 }
 
 // checkIntendedNode has a client start anew that came to another cluster or node than it meant to (KIP-1242).
-func checkIntendedNode(v View, req *kmsg.ApiVersionsRequest) *kerr.Error {
+func checkIntendedNode(v dataapi.View, req *kmsg.ApiVersionsRequest) *kerr.Error {
 	switch hasCluster, hasNode := req.ClusterID != nil, req.NodeID != -1; {
 	case req.Version < 5 || !hasCluster && !hasNode:
 		return nil

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/ister-mq/ister/broker/internal/access"
+	"github.com/ister-mq/ister/broker/internal/dataapi"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/refusal"
@@ -25,13 +26,13 @@ const (
 )
 
 // createsTopics reports whether this node creates topics that clients ask for.
-func (l *listener) createsTopics(v View) bool {
+func (l *listener) createsTopics(v dataapi.View) bool {
 	return v.Image.BrokerBool(v.Self, metadata.BrokerAutoCreate, l.cfg.AutoCreateTopics)
 }
 
 // createAsked creates the topics that a request names and that do not exist, where client and
 // settings allow it. It returns the errors for those that are still missing, by their names.
-func (l *listener) createAsked(ctx context.Context, v View, req *kmsg.MetadataRequest) map[string]int16 {
+func (l *listener) createAsked(ctx context.Context, v dataapi.View, req *kmsg.MetadataRequest) map[string]int16 {
 	if !l.createsTopics(v) || req.Version >= metadataFlagged && !req.AllowAutoTopicCreation {
 		return nil
 	}
@@ -61,7 +62,7 @@ func (l *listener) createAsked(ctx context.Context, v View, req *kmsg.MetadataRe
 }
 
 // autoCreate adds a topic to the batch, which puts its error into codes.
-func (l *listener) autoCreate(batch *topicBatch, v View, name string, codes map[string]int16) {
+func (l *listener) autoCreate(batch *topicBatch, v dataapi.View, name string, codes map[string]int16) {
 	answer := func(_ *metadata.Topic, err error) { codes[name] = l.autoCreateCode(topicName(v.Image, name), err) }
 	asked := kmsg.NewCreateTopicsRequestTopic()
 	asked.Topic, asked.NumPartitions, asked.ReplicationFactor = name, -1, -1

@@ -20,11 +20,11 @@ import (
 // is measured.
 type instantBackend struct {
 	*fakeNode
-	view    View
+	view    dataapi.View
 	records []byte
 }
 
-func (b *instantBackend) View() View { return b.view }
+func (b *instantBackend) View() dataapi.View { return b.view }
 
 func (b *instantBackend) Produce(req *dataapi.ProduceRequest, done func()) {
 	for i := range req.Results {

@@ -10,13 +10,14 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/ister-mq/ister/broker/internal/dataapi"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/refusal"
 )
 
 // aboutSelf refuses questions about another broker than the one that is asked, as Kafka does.
-func aboutSelf(v View, name string) error {
+func aboutSelf(v dataapi.View, name string) error {
 	if id, err := strconv.ParseInt(name, 10, 32); err != nil || int32(id) != int32(v.Self) {
 		return refusal.New(refusal.InvalidArgument, name,
 			fmt.Sprintf("broker %q was asked for at broker %s", name, v.Self), "ask that broker itself")
@@ -29,7 +30,7 @@ func aboutSelf(v View, name string) error {
 const kafkaVersion = "3.9-IV0"
 
 // brokerConfig lists the settings of this node. An empty name asks for those that are set for the cluster.
-func (l *listener) brokerConfig(v View, name string) ([]configEntry, error) {
+func (l *listener) brokerConfig(v dataapi.View, name string) ([]configEntry, error) {
 	if name == "" {
 		return clusterConfig(v.Image), nil
 	}
@@ -64,7 +65,7 @@ func clusterConfig(im *metadata.Image) []configEntry {
 }
 
 // startValues returns what this node was started with, and the facts that it tells as settings.
-func (l *listener) startValues(v View) map[string]string {
+func (l *listener) startValues(v dataapi.View) map[string]string {
 	out := map[string]string{
 		metadata.BrokerAutoCreate:       strconv.FormatBool(l.cfg.AutoCreateTopics),
 		metadata.BrokerPartitions:       strconv.Itoa(l.cfg.DefaultPartitions),
@@ -127,7 +128,7 @@ func (l *listener) alterBrokers(ctx context.Context, name string, change *metada
 const rootLogger = "root"
 
 // loggerConfig shows the level of what the node logs, which can be changed until it restarts.
-func (l *listener) loggerConfig(v View, name string) ([]configEntry, error) {
+func (l *listener) loggerConfig(v dataapi.View, name string) ([]configEntry, error) {
 	if err := aboutSelf(v, name); err != nil || l.cfg.LogLevel == nil {
 		return nil, err
 	}

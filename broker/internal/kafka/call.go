@@ -20,8 +20,8 @@ import (
 type call struct {
 	connection     *connection
 	api            *api
-	view           View    // at its arrival
-	buf            *buffer // the request; names and batches alias it
+	view           dataapi.View // at its arrival
+	buf            *buffer      // the request; names and batches alias it
 	header         header
 	flexibleHeader bool // of the answer
 	held           int  // bytes noted in the connection's account

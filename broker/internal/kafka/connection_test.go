@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/ister-mq/ister/broker/internal/budget"
+	"github.com/ister-mq/ister/broker/internal/dataapi"
 )
 
 // The connection's earlier requests hold its memory until a slow follower has them. To close it would make the
@@ -37,11 +38,11 @@ func TestClientIsNotClosedForTheNodesOwnWait(t *testing.T) {
 // laggingNode hears of a change of metadata at a later time.
 type laggingNode struct {
 	Backend
-	before, after View
+	before, after dataapi.View
 	until         time.Time
 }
 
-func (n laggingNode) View() View {
+func (n laggingNode) View() dataapi.View {
 	if time.Now().Before(n.until) {
 		return n.before
 	}
@@ -50,9 +51,9 @@ func (n laggingNode) View() View {
 
 func TestReadsWaitForATopicThatAnotherNodeHasCreated(t *testing.T) {
 	f, _ := startCluster(t, 2, Config{})
-	before := View{Image: f.image(), Self: 2, Controller: 1}
+	before := dataapi.View{Image: f.image(), Self: 2, Controller: 1}
 	f.topic(t, "new", 1, 2)
-	after := View{Image: f.image(), Self: 2, Controller: 1}
+	after := dataapi.View{Image: f.image(), Self: 2, Controller: 1}
 	synctest.Test(t, func(t *testing.T) {
 		c := &connection{listener: &listener{backend: laggingNode{nil, before, after, time.Now().Add(topicWait / 2)}}}
 		for _, step := range []struct {
@@ -62,7 +63,7 @@ func TestReadsWaitForATopicThatAnotherNodeHasCreated(t *testing.T) {
 			first := []kmsg.ListOffsetsRequestTopicPartition{{}}
 			topics := []kmsg.ListOffsetsRequestTopic{{Topic: step.topic, Partitions: first}}
 			began := time.Now()
-			c.awaitTopics(t.Context(), before, func(v View) bool { return knowsAll(v.Image, topics) })
+			c.awaitTopics(t.Context(), before, func(v dataapi.View) bool { return knowsAll(v.Image, topics) })
 			if took := time.Since(began); took < step.want || took > step.want+topicPoll {
 				t.Errorf("waited %v for %s, want %v", took, step.topic, step.want)
 			}

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/ister-mq/ister/broker/internal/access"
+	"github.com/ister-mq/ister/broker/internal/dataapi"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/refusal"
@@ -75,7 +76,7 @@ func (l *listener) createTopic(
 	batch.add(metadata.TopicChange{Create: cmd}, answer)
 }
 
-func describeCreated(v View, out *kmsg.CreateTopicsResponseTopic, t *metadata.Topic) {
+func describeCreated(v dataapi.View, out *kmsg.CreateTopicsResponseTopic, t *metadata.Topic) {
 	out.TopicID = t.ID
 	out.NumPartitions = int32(len(t.Partitions))
 	if len(t.Partitions) > 0 {
@@ -114,7 +115,7 @@ func errTooManyPartitions(topic string, count int32) error {
 
 // createTopicCommand translates one topic. It checks what the protocol encodes;
 // the rest is judged where topics are decided.
-func (l *listener) createTopicCommand(v View, t kmsg.CreateTopicsRequestTopic) (*metadata.CreateTopic, error) {
+func (l *listener) createTopicCommand(v dataapi.View, t kmsg.CreateTopicsRequestTopic) (*metadata.CreateTopic, error) {
 	im := v.Image
 	cmd := &metadata.CreateTopic{Name: topicName(im, t.Topic), Config: map[string]string{}}
 	switch {

@@ -41,7 +41,7 @@ func describeCluster(_ context.Context, l *listener, req *kmsg.DescribeClusterRe
 	}
 	resp.ControllerID = controllerID(v)
 	for _, n := range v.Image.SortedNodes() {
-		host, port, ok := v.hostPort(n)
+		host, port, ok := hostPort(v, n)
 		// Admin clients reach only the brokers that Metadata lists, and wait in vain for any other that is named here.
 		isFenced := n.Fenced || membership.ShedsClients(v.Image, n.ID)
 		if !ok || isFenced && !req.IncludeFencedBrokers {

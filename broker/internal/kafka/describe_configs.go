@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/ister-mq/ister/broker/internal/access"
+	"github.com/ister-mq/ister/broker/internal/dataapi"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/refusal"
 )
@@ -58,7 +59,7 @@ func describeConfigs(
 	}
 }
 
-func (l *listener) configOf(v View, r resource) ([]configEntry, error) {
+func (l *listener) configOf(v dataapi.View, r resource) ([]configEntry, error) {
 	switch {
 	case r.kind == kmsg.ConfigResourceTypeTopic:
 		t := v.Image.TopicByKafkaName(r.name)
@@ -133,7 +134,7 @@ var configTypes = map[metadata.ConfigType]kmsg.ConfigType{
 }
 
 // topicConfig lists the settings of a topic as they are in force on this node.
-func topicConfig(v View, t *metadata.Topic) []configEntry {
+func topicConfig(v dataapi.View, t *metadata.Topic) []configEntry {
 	listed := *t.On(v.Self)
 	listed.Config = t.ListedConfig()
 	out := make([]configEntry, 0, len(metadata.ConfigKeys))

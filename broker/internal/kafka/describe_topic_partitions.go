@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/ister-mq/ister/broker/internal/access"
+	"github.com/ister-mq/ister/broker/internal/dataapi"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/internal/leaf/xslices"
 )
@@ -94,7 +95,7 @@ func askedNames(im *metadata.Image, req *kmsg.DescribeTopicPartitionsRequest) []
 	return names
 }
 
-func describePage(v View, t *metadata.Topic, name string, partitions []*metadata.Partition) kmsg.DescribeTopicPartitionsResponseTopic {
+func describePage(v dataapi.View, t *metadata.Topic, name string, partitions []*metadata.Partition) kmsg.DescribeTopicPartitionsResponseTopic {
 	out := kmsg.NewDescribeTopicPartitionsResponseTopic()
 	out.Topic, out.TopicID, out.IsInternal = &name, t.ID, t.Name.IsInternal()
 	for _, p := range partitions {

@@ -45,7 +45,7 @@ func hintBackend(topic model.TopicID) Backend {
 	im := metadata.Empty()
 	im.Nodes[2] = &metadata.Node{ID: 2, Endpoints: metadata.Endpoints{Kafka: "[::1]:6651"}, Rack: "r"}
 	im.Topics = im.Topics.With(topic, &metadata.Topic{ID: topic, Name: model.TopicName{Namespace: "default", Topic: "t"}, Partitions: []*metadata.Partition{p}})
-	return &instantBackend{view: View{Image: im, Self: 1}}
+	return &instantBackend{view: dataapi.View{Image: im, Self: 1}}
 }
 
 var noise = func() []byte {

@@ -239,7 +239,9 @@ func (f *fakeCluster) AllocateProducerID(ctx context.Context) (model.ProducerID,
 	return r.(*metadata.ProducersResult).First, nil
 }
 
-func (n *fakeNode) View() View { return View{Image: n.image(), Self: n.id, Controller: 1} }
+func (n *fakeNode) View() dataapi.View {
+	return dataapi.View{Image: n.image(), Self: n.id, Controller: 1}
+}
 
 // leading finds a partition's log, or says why this node does not answer for it.
 // It needs mu.

@@ -47,9 +47,9 @@ type fetchCall struct {
 	parts []fetchPart       // of all topics, in order
 	req   dataapi.FetchRequest
 	resp  dataapi.FetchResponse
-	code  int16  // of the whole answer
-	view  View   // at its arrival
-	set   uint64 // stands for the partitions asked for; see member
+	code  int16        // of the whole answer
+	view  dataapi.View // at its arrival
+	set   uint64       // stands for the partitions asked for; see member
 	named partitionSet
 	slots map[model.Partition]int // made only when a partition is named twice
 
@@ -128,7 +128,7 @@ func (c *connection) startFetch(ctx context.Context, k *call, body []byte) error
 		}
 	}
 	if f.resolve(c.cfg, c.guard, k.isRestore()); f.hasUnknown {
-		c.awaitTopics(ctx, f.view, func(v View) bool {
+		c.awaitTopics(ctx, f.view, func(v dataapi.View) bool {
 			f.named.reset()
 			f.view, f.parts, f.req.Partitions, f.slots, f.set, f.hasUnknown = v, f.parts[:0], f.req.Partitions[:0], nil, 0, false
 			f.resolve(c.cfg, c.guard, k.isRestore())

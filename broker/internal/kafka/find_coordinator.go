@@ -70,10 +70,10 @@ func (l *listener) findOne(ctx context.Context, kind int8, key string) kmsg.Find
 	}
 	v := l.backend.View()
 	n := v.Image.Nodes[id]
-	if !v.isListed(n) {
+	if !isListed(v, n) {
 		return refuse(kerr.CoordinatorNotAvailable, "the coordinator is starting or gone")
 	}
-	host, port, _ := v.hostPort(n)
+	host, port, _ := hostPort(v, n)
 	c.NodeID, c.Host, c.Port = int32(id), host, port
 	return c
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/ister-mq/ister/broker/internal/dataapi"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 )
@@ -21,7 +22,7 @@ type leaderHint struct {
 // the request came.
 type hints struct {
 	backend Backend
-	view    View
+	view    dataapi.View
 	looked  bool
 	nodes   []*metadata.Node
 }
@@ -38,7 +39,7 @@ func (h *hints) add(id model.Partition) *leaderHint {
 		return nil
 	}
 	node := v.Image.Nodes[p.Leader]
-	if _, _, ok := v.hostPort(node); !ok {
+	if _, _, ok := hostPort(*v, node); !ok {
 		return nil
 	}
 	if !slices.Contains(h.nodes, node) {
@@ -69,7 +70,7 @@ func (h *hints) appendNodes(b []byte) []byte {
 	}
 	nodes := appendLength(nil, len(h.nodes), true)
 	for _, n := range h.nodes {
-		host, port, _ := h.view.hostPort(n)
+		host, port, _ := hostPort(h.view, n)
 		nodes = appendInt32(nodes, int32(n.ID))
 		nodes = appendString(nodes, host, true)
 		nodes = appendInt32(nodes, port)
@@ -83,7 +84,7 @@ func (h *hints) appendNodes(b []byte) []byte {
 
 // hostPort splits the address that a node advertises for the client's listener; false when
 // it has none that clients could use.
-func (v View) hostPort(n *metadata.Node) (host string, port int32, ok bool) {
+func hostPort(v dataapi.View, n *metadata.Node) (host string, port int32, ok bool) {
 	address := n.Endpoints.Kafka
 	if v.Listener != "" {
 		address = n.Endpoints.Listeners[v.Listener]

@@ -31,7 +31,7 @@ var timestampsSince = map[int64]int16{
 func listOffsets(ctx context.Context, k *call, req *kmsg.ListOffsetsRequest, resp *kmsg.ListOffsetsResponse) {
 	l, isRestore, afterWrites := k.connection.listener, k.isRestore(), k.connection.takeProduced()
 	if v := k.view; !knowsAll(v.Image, req.Topics) {
-		k.connection.awaitTopics(ctx, v, func(v View) bool { return knowsAll(v.Image, req.Topics) })
+		k.connection.awaitTopics(ctx, v, func(v dataapi.View) bool { return knowsAll(v.Image, req.Topics) })
 	}
 	im := l.backend.View().Image
 	twice := repeated(im, req.Topics)

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/ister-mq/ister/broker/internal/access"
+	"github.com/ister-mq/ister/broker/internal/dataapi"
 	"github.com/ister-mq/ister/broker/internal/membership"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
@@ -176,8 +177,8 @@ func describeMetadata(ctx context.Context, l *listener, req *kmsg.MetadataReques
 		resp.ClusterID = &cluster
 	}
 	resp.ControllerID = controllerID(v)
-	for _, n := range v.advertisedNodes() {
-		host, port, _ := v.hostPort(n)
+	for _, n := range advertisedNodes(v) {
+		host, port, _ := hostPort(v, n)
 		b := kmsg.NewMetadataResponseBroker()
 		b.NodeID, b.Host, b.Port, b.Rack = int32(n.ID), host, port, rackOf(n)
 		resp.Brokers = append(resp.Brokers, b)
@@ -221,7 +222,7 @@ type kmsgTopic struct {
 	id   model.TopicID
 }
 
-func describeAskedTopic(v View, asked kmsgTopic) kmsg.MetadataResponseTopic {
+func describeAskedTopic(v dataapi.View, asked kmsgTopic) kmsg.MetadataResponseTopic {
 	im := v.Image
 	missing := kmsg.NewMetadataResponseTopic()
 	if asked.name == "" && !asked.id.IsZero() {
@@ -249,7 +250,7 @@ func errNoTopic(name string) *kerr.Error {
 	return kerr.UnknownTopicOrPartition
 }
 
-func describeTopic(v View, t *metadata.Topic) kmsg.MetadataResponseTopic {
+func describeTopic(v dataapi.View, t *metadata.Topic) kmsg.MetadataResponseTopic {
 	name := t.Name.Kafka()
 	out := kmsg.NewMetadataResponseTopic()
 	out.Topic, out.TopicID, out.IsInternal = &name, t.ID, t.Name.IsInternal()
@@ -262,11 +263,11 @@ func describeTopic(v View, t *metadata.Topic) kmsg.MetadataResponseTopic {
 
 // describePartition names a leader only where clients can reach it: a leader of
 // -1 with LEADER_NOT_AVAILABLE makes them ask again.
-func describePartition(v View, p *metadata.Partition) kmsg.MetadataResponseTopicPartition {
+func describePartition(v dataapi.View, p *metadata.Partition) kmsg.MetadataResponseTopicPartition {
 	im := v.Image
 	out := kmsg.NewMetadataResponseTopicPartition()
 	out.Partition, out.Leader, out.LeaderEpoch = p.ID.Index, int32(p.Leader), int32(p.LeaderEpoch)
-	if !v.isListed(im.Nodes[p.Leader]) {
+	if !isListed(v, im.Nodes[p.Leader]) {
 		out.Leader, out.ErrorCode = -1, kerr.LeaderNotAvailable.Code
 	}
 	out.Replicas, out.ISR = nodeIDs(p.Replicas), nodeIDs(p.ISR)
@@ -290,23 +291,23 @@ func nodesOf(ids []int32) []model.NodeID {
 
 // isListed reports whether clients may be sent to a node: registered, alive,
 // not shedding its clients, and with an address.
-func (v View) isListed(n *metadata.Node) bool {
+func isListed(v dataapi.View, n *metadata.Node) bool {
 	if n == nil || n.Fenced || membership.ShedsClients(v.Image, n.ID) {
 		return false
 	}
-	_, _, ok := v.hostPort(n)
+	_, _, ok := hostPort(v, n)
 	return ok
 }
 
 // advertisedNodes are those that clients are told of, by id. A stale view also lists the others that it knows as
 // fenced and not as gone. They may be the cluster by now, and most clients ask only the brokers of their latest answer.
-func (v View) advertisedNodes() []*metadata.Node {
+func advertisedNodes(v dataapi.View) []*metadata.Node {
 	var out []*metadata.Node
 	for _, n := range v.Image.SortedNodes() {
 		if !v.Stale && membership.ShedsClients(v.Image, n.ID) {
 			continue
 		}
-		if _, _, ok := v.hostPort(n); ok && (!n.Fenced || v.Stale && n.ID != v.Self && !slices.Contains(v.Gone, n.ID)) {
+		if _, _, ok := hostPort(v, n); ok && (!n.Fenced || v.Stale && n.ID != v.Self && !slices.Contains(v.Gone, n.ID)) {
 			out = append(out, n)
 		}
 	}
@@ -316,14 +317,14 @@ func (v View) advertisedNodes() []*metadata.Node {
 // controllerID is where clients send topic changes: the controller, or, while it
 // is not known or not listed, this node, which forwards to it. A node that sheds
 // its clients names any other. -1 when none of these is listed.
-func controllerID(v View) int32 {
+func controllerID(v dataapi.View) int32 {
 	for _, id := range []model.NodeID{v.Controller, v.Self} {
-		if v.isListed(v.Image.Nodes[id]) {
+		if isListed(v, v.Image.Nodes[id]) {
 			return int32(id)
 		}
 	}
 	if membership.ShedsClients(v.Image, v.Self) {
-		if n, ok := xslices.Find(v.Image.SortedNodes(), v.isListed); ok {
+		if n, ok := xslices.Find(v.Image.SortedNodes(), func(n *metadata.Node) bool { return isListed(v, n) }); ok {
 			return int32(n.ID)
 		}
 	}

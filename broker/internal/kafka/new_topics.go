@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/ister-mq/ister/broker/internal/dataapi"
 )
 
 const (
@@ -19,7 +21,7 @@ const (
 
 // awaitTopics gives newer views to isComplete until that knows all that a request names, or topicWait has passed.
 // The node that created a partition may have sent the client here before this one has heard of it.
-func (c *connection) awaitTopics(ctx context.Context, v View, isComplete func(View) bool) {
+func (c *connection) awaitTopics(ctx context.Context, v dataapi.View, isComplete func(dataapi.View) bool) {
 	if v.Controller == v.Self || len(v.Image.Nodes) == 1 || time.Since(c.missedAt) < missPause {
 		return
 	}
@@ -42,9 +44,9 @@ func (c *connection) awaitTopics(ctx context.Context, v View, isComplete func(Vi
 }
 
 // awaitAdministered waits for the topics of an admin request, which often follows their creation at another node.
-func (c *connection) awaitAdministered(ctx context.Context, v View, req kmsg.Request) {
+func (c *connection) awaitAdministered(ctx context.Context, v dataapi.View, req kmsg.Request) {
 	names := administered(req)
-	isComplete := func(v View) bool {
+	isComplete := func(v dataapi.View) bool {
 		return !slices.ContainsFunc(names, func(name string) bool { return v.Image.TopicByKafkaName(name) == nil })
 	}
 	if !isComplete(v) {

@@ -6,13 +6,15 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/ister-mq/ister/broker/internal/dataapi"
 )
 
 func TestAdminRequestsWaitForATopicThatAnotherNodeHasCreated(t *testing.T) {
 	f, _ := startCluster(t, 2, Config{})
-	before := View{Image: f.image(), Self: 2, Controller: 1}
+	before := dataapi.View{Image: f.image(), Self: 2, Controller: 1}
 	f.topic(t, "new", 1, 2)
-	after := View{Image: f.image(), Self: 2, Controller: 1}
+	after := dataapi.View{Image: f.image(), Self: 2, Controller: 1}
 	const topic, broker = kmsg.ConfigResourceTypeTopic, kmsg.ConfigResourceTypeBroker
 	synctest.Test(t, func(t *testing.T) {
 		for req, want := range map[kmsg.Request]time.Duration{

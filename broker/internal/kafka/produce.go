@@ -51,7 +51,7 @@ type produceCall struct {
 	done            func()
 	call            *call
 
-	view      View // at its arrival
+	view      dataapi.View // at its arrival
 	isRestore bool
 }
 

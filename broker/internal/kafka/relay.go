@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/ister-mq/ister/broker/internal/access"
+	"github.com/ister-mq/ister/broker/internal/dataapi"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 )
 
@@ -46,7 +47,7 @@ type openImage struct {
 	open metadata.Image
 }
 
-func (b *withoutRules) View() View {
+func (b *withoutRules) View() dataapi.View {
 	v := b.Backend.View()
 	last := b.last.Load()
 	if last == nil || last.of != v.Image {

@@ -12,6 +12,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/ister-mq/ister/broker/internal/dataapi"
 	"github.com/ister-mq/ister/internal/leaf/sleep"
 )
 
@@ -47,7 +48,7 @@ type throughListener struct {
 	name string
 }
 
-func (b throughListener) View() View {
+func (b throughListener) View() dataapi.View {
 	v := b.Backend.View()
 	v.Listener = b.name
 	return v

@@ -93,7 +93,7 @@ func (l *listener) answerAcknowledged(resp *kmsg.ShareAcknowledgeResponse, all [
 		t.Partitions = append(t.Partitions, out)
 	}
 	for _, n := range leaders.nodes {
-		host, port, _ := leaders.view.hostPort(n)
+		host, port, _ := hostPort(leaders.view, n)
 		resp.NodeEndpoints = append(
 			resp.NodeEndpoints,
 			kmsg.ShareAcknowledgeResponseNodeEndpoint{NodeID: int32(n.ID), Host: host, Port: port, Rack: optional(n.Rack)},

@@ -220,7 +220,7 @@ func (f *shareFetchCall) run(ctx context.Context) {
 		f.resp.Topics[i].Partitions = append(f.resp.Topics[i].Partitions, *answer[id])
 	}
 	for _, n := range leaders.nodes {
-		host, port, _ := leaders.view.hostPort(n)
+		host, port, _ := hostPort(leaders.view, n)
 		f.resp.NodeEndpoints = append(
 			f.resp.NodeEndpoints,
 			kmsg.ShareFetchResponseNodeEndpoint{NodeID: int32(n.ID), Host: host, Port: port, Rack: optional(n.Rack)},

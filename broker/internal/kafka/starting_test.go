@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/ister-mq/ister/broker/internal/dataapi"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 )
@@ -20,7 +21,7 @@ type startingNode struct {
 	asked atomic.Int32
 }
 
-func (n *startingNode) View() View {
+func (n *startingNode) View() dataapi.View {
 	n.asked.Add(1)
 	v := n.fakeNode.View()
 	v.Replaying = !n.known.Load()
@@ -100,11 +101,11 @@ func TestStaleViewListsFencedNodes(t *testing.T) {
 		im.Nodes[id] = n
 	}
 	for stale, want := range map[bool]int{false: 1, true: 3} {
-		if got := len(View{Image: im, Self: 1, Stale: stale}.advertisedNodes()); got != want {
+		if got := len(advertisedNodes(dataapi.View{Image: im, Self: 1, Stale: stale})); got != want {
 			t.Errorf("stale is %v: %d nodes are listed, want %d", stale, got, want)
 		}
 	}
-	if got := (View{Image: im, Self: 1, Stale: true, Gone: []model.NodeID{2}}).advertisedNodes(); len(got) != 2 || got[1].ID != 3 {
+	if got := advertisedNodes(dataapi.View{Image: im, Self: 1, Stale: true, Gone: []model.NodeID{2}}); len(got) != 2 || got[1].ID != 3 {
 		t.Errorf("node 2 is gone, and %v are listed", got)
 	}
 }

@@ -49,10 +49,13 @@ var layers = [][]string{
 	{"broker/internal/oidc", "broker/internal/quorum/quorumtest"},
 	{"broker/internal/segment"},
 	{"broker/internal/replica", "broker/internal/dataapi", "broker/internal/tier"},
-	// adapters
-	{"broker/internal/quorum", "broker/internal/kafka", "broker/internal/peer", "broker/internal/adminapi", "broker/internal/telemetry"},
-	// shell
+	// adapters that the planes use
+	{"broker/internal/quorum", "broker/internal/peer", "broker/internal/telemetry"},
+	// planes
 	{"broker/internal/controlplane", "broker/internal/dataplane", "broker/internal/statemachine"},
+	// adapters that serve clients
+	{"broker/internal/kafka", "broker/internal/adminapi"},
+	// shell
 	{"broker/internal/group/coordinator", "broker/internal/share/leader", "broker/internal/txn/coordinator", "broker/internal/standby"},
 	{"broker/internal/gateway", "broker/internal/share/queue", "broker/internal/registry/coordinator"},
 	{"broker/internal/registry/rest", "broker/internal/httpapi", "broker/internal/mqtt"},

@@ -14,6 +14,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/dataapi"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
+	"github.com/ister-mq/ister/broker/internal/remote"
 	"github.com/ister-mq/ister/broker/internal/verify"
 )
 
@@ -47,19 +48,19 @@ var bulkWorks = []bulkWork{
 
 // otherWorkers have no kind of bulk work, each for a reason.
 var otherWorkers = map[string]string{
-	"it starts other workers":                  "start startInTurn own forEach",
+	"it starts other workers":                  "start startInTurn own",
 	"it runs in every kind":                    "run NewFlusher plan",
 	"it ticks during every kind":               "clockLoop awakeLoop watchLoop backlogLoop spareLoop producerLoop",
 	"it runs when the node serves no topic":    "closeLogs stop KeepForked closeAll",
 	"it only asks other nodes":                 "noteStalls goneLoop probeFenced tellLeaders askInflow probe",
 	"it only keeps the store's own objects":    "reachLoop tierClockLoop catalogLoop heartbeatLoop writeCatalog",
-	"it only reads the store":                  "auditStore auditAll awaitsAudit checkCopy eachQuery Sample",
+	"it only reads the store":                  "AuditStore auditReplicas awaitsAudit checkCopy eachQuery Sample",
 	"it restores topics that have no log yet":  "storedTopics Restore",
 	"it holds single logs, as compaction does": "lostProducersLoop forkNotesLoop agreeLoop agreeOnStarts",
 	"it syncs single logs, as marker does":     "checkpointer checkpoint trickler",
 }
 
-// A worker is a function of this package or of package segment that is started as a goroutine, or starts nameless ones.
+// A worker is a function of this package, remote or segment that is started as a goroutine, or starts nameless ones.
 func TestEveryBackgroundWorkerIsListed(t *testing.T) {
 	var listed []string
 	for _, work := range bulkWorks {
@@ -68,7 +69,7 @@ func TestEveryBackgroundWorkerIsListed(t *testing.T) {
 	for _, names := range otherWorkers {
 		listed = append(listed, strings.Fields(names)...)
 	}
-	found := slices.Concat(workersIn(t, "*.go"), workersIn(t, "../segment/*.go"))
+	found := slices.Concat(workersIn(t, "*.go"), workersIn(t, "../remote/*.go"), workersIn(t, "../segment/*.go"))
 	for _, name := range found {
 		if !slices.Contains(listed, name) {
 			t.Errorf("%s works in the background: add its work to bulkWorks, or a reason to otherWorkers", name)
@@ -124,7 +125,7 @@ func startedBy(n ast.Node) ast.Expr {
 	if method, isMethod := callee.(*ast.SelectorExpr); isMethod {
 		callee = method.Sel
 	}
-	starters := []string{"start", "startInTurn", "own", "Go", "forEach"}
+	starters := []string{"start", "startInTurn", "own", "Start", "Go", "Each"}
 	if name, isName := callee.(*ast.Ident); isName && slices.Contains(starters, name.Name) {
 		return call.Args[len(call.Args)-1]
 	}
@@ -132,13 +133,13 @@ func startedBy(n ast.Node) ast.Expr {
 }
 
 func (work bulkWork) configure(t *testing.T) func(*Config) {
-	var remote Remote
+	var store remote.Config
 	if work.hasStore {
-		remote = Remote{Location: t.TempDir(), ChunkBytes: 4096, Memory: memory.New(64 << 20)}
+		store = remote.Config{Location: t.TempDir(), ChunkBytes: 4096, Memory: memory.New(64 << 20)}
 	}
 	return func(cfg *Config) {
 		cfg.RetentionInterval, cfg.CompactionInterval, cfg.RetiredGrace = time.Second, time.Second, time.Second
-		cfg.Remote = remote
+		cfg.Remote = store
 	}
 }
 
@@ -271,7 +272,7 @@ func (w wide) loseOldest(m *testNode) {
 		files := m.files(w.t, id)
 		files.remove(files.segments()[0])
 	}
-	m.plane.Extents(w.ids)
+	m.plane.verifier.Extents(w.ids)
 }
 
 func (w wide) copyLost() {
@@ -297,8 +298,8 @@ func (w wide) upload() {
 
 func (w wide) verify() {
 	w.await("the replica has a checksum", func(m *testNode, id model.Partition) bool {
-		extent := m.plane.Extents([]model.Partition{id})[0]
-		answers := m.plane.Sums(w.t.Context(), []verify.Question{{Partition: id, To: extent.End, Step: wideRecords}})
+		extent := m.plane.verifier.Extents([]model.Partition{id})[0]
+		answers := m.plane.verifier.Sums(w.t.Context(), []verify.Question{{Partition: id, To: extent.End, Step: wideRecords}})
 		return len(answers[0].Sums) == 1
 	})
 }

@@ -14,18 +14,20 @@ import (
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/refusal"
-	"github.com/ister-mq/ister/broker/internal/tier"
+	"github.com/ister-mq/ister/broker/internal/remote"
 	"github.com/ister-mq/ister/internal/leaf/sleep"
 )
 
 // checks lists the checks that run when health asks. A file adds its own in its init. None may wait for the disk, for
 // the network, or for the lock of a replica, which a hanging disk holds for ever.
-var checks []func(*selfChecks) refusal.Findings
+var checks []func(*Checks) refusal.Findings
+
+func init() {
+	checks = append(checks, func(c *Checks) refusal.Findings { return c.remote.CheckOrphans() })
+}
 
 // Findings lists the problems of this plane, the gravest first.
-func (p *Plane) Findings() refusal.Findings { return p.checks.findings() }
-
-func (c *selfChecks) findings() refusal.Findings {
+func (c *Checks) Findings() refusal.Findings {
 	if !c.host.Ready() {
 		return nil
 	}
@@ -37,7 +39,7 @@ func (c *selfChecks) findings() refusal.Findings {
 	return found
 }
 
-// checkHost lists the methods of Plane that selfChecks calls.
+// checkHost lists the methods of Plane that Checks calls.
 type checkHost interface {
 	Ready() bool
 	ProducerLoad() ProducerLoad
@@ -50,22 +52,16 @@ type checkHost interface {
 	changed(f *feed) []*local
 }
 
-// checkedTier lists the methods of nodeTier that selfChecks calls.
-type checkedTier interface {
-	reachedStore() *tier.Store
-	checkOrphans() refusal.Findings
-}
-
-// checkedAdmitter lists the methods of Admitter that selfChecks calls.
+// checkedAdmitter lists the methods of Admitter that Checks calls.
 type checkedAdmitter interface {
 	Saturation() admission.Report
 	slowFollowers() (slow []admission.SlowFollower)
 }
 
-// selfChecks examines the plane for health. It keeps the past observations that show how long a problem has lasted.
-type selfChecks struct {
+// Checks examines the plane for health. It keeps the past observations that show how long a problem has lasted.
+type Checks struct {
 	host     checkHost
-	tier     checkedTier
+	remote   *remote.Manager
 	admitter checkedAdmitter
 	usage    func() usage
 	control  Control         // set by Plane.Run
@@ -90,9 +86,9 @@ type selfChecks struct {
 	waits   map[model.Partition]commitWait
 }
 
-func newSelfChecks(p *Plane) selfChecks {
-	return selfChecks{
-		host: p, tier: &p.tier, admitter: &p.admitter, usage: p.pacer.usage, ctx: p.ctx, cfg: &p.cfg, disk: &p.disk,
+func newChecks(p *Plane) Checks {
+	return Checks{
+		host: p, remote: p.remote, admitter: &p.admitter, usage: p.pacer.usage, ctx: p.ctx, cfg: &p.cfg, disk: &p.disk,
 		reconciled: p.image.Load, fetchersDiskWait: p.fetchers.oldestDiskWait, awakeBetween: p.awake.Between,
 	}
 }
@@ -101,7 +97,7 @@ func newSelfChecks(p *Plane) selfChecks {
 const watchInterval = 2 * time.Second
 
 // watchLoop notes since when writes are refused, or wait. It never waits for the disk.
-func (c *selfChecks) watchLoop() {
+func (c *Checks) watchLoop() {
 	for range sleep.Every(c.ctx, watchInterval) {
 		if c.host.Ready() {
 			c.watchWrites(time.Now())

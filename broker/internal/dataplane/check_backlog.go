@@ -11,7 +11,7 @@ import (
 	"github.com/ister-mq/ister/internal/leaf/sleep"
 )
 
-func init() { checks = append(checks, (*selfChecks).checkBacklogs) }
+func init() { checks = append(checks, (*Checks).checkBacklogs) }
 
 const (
 	// backlogInterval is the time between two looks at what grows.
@@ -132,7 +132,7 @@ type backlog struct {
 }
 
 // backlogLoop watches what grows. Unlike watchLoop it may wait for the disk.
-func (c *selfChecks) backlogLoop() {
+func (c *Checks) backlogLoop() {
 	c.watchDirectories(time.Now())
 	for now := range sleep.Every(c.ctx, backlogInterval) {
 		c.watchBacklogs(now)
@@ -140,7 +140,7 @@ func (c *selfChecks) backlogLoop() {
 	}
 }
 
-func (c *selfChecks) watchBacklogs(now time.Time) {
+func (c *Checks) watchBacklogs(now time.Time) {
 	before, due := c.backlogs(), map[backlogKey]backlog{}
 	for _, l := range c.host.changed(&c.backlogFeed) {
 		l.own()
@@ -167,15 +167,15 @@ func (c *selfChecks) watchBacklogs(now time.Time) {
 	c.backlog = due
 }
 
-func (c *selfChecks) backlogs() map[backlogKey]backlog {
+func (c *Checks) backlogs() map[backlogKey]backlog {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.backlog
 }
 
-func (c *selfChecks) checkBacklogs() refusal.Findings { return c.judgeBacklogs(time.Now()) }
+func (c *Checks) checkBacklogs() refusal.Findings { return c.judgeBacklogs(time.Now()) }
 
-func (c *selfChecks) judgeBacklogs(now time.Time) (found refusal.Findings) {
+func (c *Checks) judgeBacklogs(now time.Time) (found refusal.Findings) {
 	self, _ := c.control.Self()
 	due, behind := c.backlogs(), map[*duty][]model.Partition{}
 	for key, b := range due {

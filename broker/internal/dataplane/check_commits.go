@@ -9,7 +9,7 @@ import (
 	"github.com/ister-mq/ister/internal/leaf/advice"
 )
 
-func init() { checks = append(checks, (*selfChecks).checkCommits) }
+func init() { checks = append(checks, (*Checks).checkCommits) }
 
 // commitWait is the high watermark at which producers wait, and since when it has stood there.
 type commitWait struct {
@@ -31,7 +31,7 @@ func (l *local) awaitedAt() (highWatermark model.Offset, isAwaited bool) {
 }
 
 // watchCommits notes where producers wait. Only watchLoop calls it.
-func (c *selfChecks) watchCommits(now time.Time) {
+func (c *Checks) watchCommits(now time.Time) {
 	before, waits := c.commitWaits(), map[model.Partition]commitWait{}
 	for _, l := range c.host.active() {
 		at, isAwaited := l.awaitedAt()
@@ -49,17 +49,17 @@ func (c *selfChecks) watchCommits(now time.Time) {
 	c.waits = waits
 }
 
-func (c *selfChecks) commitWaits() map[model.Partition]commitWait {
+func (c *Checks) commitWaits() map[model.Partition]commitWait {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.waits
 }
 
-func (c *selfChecks) checkCommits() refusal.Findings { return c.judgeCommits(time.Now()) }
+func (c *Checks) checkCommits() refusal.Findings { return c.judgeCommits(time.Now()) }
 
 // judgeCommits names the partitions whose producers have waited at one high watermark for refusedLasting, and still do.
 // Those that refuse writes have a finding of their own.
-func (c *selfChecks) judgeCommits(now time.Time) (found refusal.Findings) {
+func (c *Checks) judgeCommits(now time.Time) (found refusal.Findings) {
 	var stalled []model.Partition
 	refused := c.refusedWrites()
 	for id, wait := range c.commitWaits() {

@@ -11,7 +11,7 @@ import (
 	"github.com/ister-mq/ister/internal/leaf/advice"
 )
 
-func init() { checks = append(checks, (*selfChecks).checkDamaged) }
+func init() { checks = append(checks, (*Checks).checkDamaged) }
 
 // replicaDamaged is the finding for a replica that serves although it cannot read some of its records.
 const replicaDamaged refusal.Reason = "REPLICA_DAMAGED"
@@ -46,7 +46,7 @@ func (l *local) reviewDamage() {
 }
 
 // checkDamaged names the first topicsNamed replicas with such damage.
-func (c *selfChecks) checkDamaged() (found refusal.Findings) {
+func (c *Checks) checkDamaged() (found refusal.Findings) {
 	im := c.control.Image()
 	self, _ := c.control.Self()
 	for _, l := range c.host.snapshot() {

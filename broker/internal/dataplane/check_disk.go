@@ -16,7 +16,7 @@ import (
 	"github.com/ister-mq/ister/internal/leaf/userinput"
 )
 
-func init() { checks = append(checks, (*selfChecks).checkDirectories) }
+func init() { checks = append(checks, (*Checks).checkDirectories) }
 
 const (
 	// noSpaceMemory is for how long a write that failed for want of space counts. Such a disk, as one with a quota,
@@ -33,9 +33,7 @@ const (
 )
 
 // DiskCheck reports whether appends are refused for want of space, and what makes room without losing a record.
-func (p *Plane) DiskCheck() (isFull bool, steps advice.Advice) { return p.checks.diskCheck() }
-
-func (c *selfChecks) diskCheck() (isFull bool, steps advice.Advice) {
+func (c *Checks) DiskCheck() (isFull bool, steps advice.Advice) {
 	failedLately := time.Since(time.Unix(0, c.disk.until.Load())) < noSpaceMemory
 	steps = localRetentionSteps(c.control.Image(), c.uploadedBytes())
 	if kept := c.directories.Load(); kept != nil && kept.quarantinedBytes > 0 {
@@ -47,7 +45,7 @@ func (c *selfChecks) diskCheck() (isFull bool, steps advice.Advice) {
 }
 
 // uploadedBytes returns, for each tiered topic, the bytes on this disk that are certainly in the remote store too.
-func (c *selfChecks) uploadedBytes() map[model.TopicID]int64 {
+func (c *Checks) uploadedBytes() map[model.TopicID]int64 {
 	out := map[model.TopicID]int64{}
 	for _, l := range c.host.snapshot() {
 		if l.settings.Load().tiering == nil || !l.mu.TryLock() {
@@ -91,7 +89,7 @@ type keptDirectories struct {
 }
 
 // watchDirectories lists the directory of logs. If that fails, it keeps the previous result.
-func (c *selfChecks) watchDirectories(now time.Time) {
+func (c *Checks) watchDirectories(now time.Time) {
 	names, err := c.cfg.FS.List(c.host.logsDir())
 	if err != nil {
 		return
@@ -112,7 +110,7 @@ func (c *selfChecks) watchDirectories(now time.Time) {
 }
 
 // directoryBytes sums the sizes of the files in a directory. It skips those that cannot be read.
-func (c *selfChecks) directoryBytes(dir string) (bytes int64) {
+func (c *Checks) directoryBytes(dir string) (bytes int64) {
 	names, _ := c.cfg.FS.List(dir)
 	for _, name := range names {
 		if info, err := c.cfg.FS.Stat(path.Join(dir, name)); err == nil {
@@ -122,9 +120,9 @@ func (c *selfChecks) directoryBytes(dir string) (bytes int64) {
 	return bytes
 }
 
-func (c *selfChecks) checkDirectories() refusal.Findings { return c.judgeDirectories(time.Now()) }
+func (c *Checks) checkDirectories() refusal.Findings { return c.judgeDirectories(time.Now()) }
 
-func (c *selfChecks) judgeDirectories(now time.Time) (found refusal.Findings) {
+func (c *Checks) judgeDirectories(now time.Time) (found refusal.Findings) {
 	kept := c.directories.Load()
 	if kept == nil {
 		return nil

@@ -72,7 +72,7 @@ func (r *recent) typical(now time.Time) *time.Duration {
 }
 
 // noteSync records the duration of a sync that has just ended.
-func (c *selfChecks) noteSync(now time.Time, took time.Duration) {
+func (c *Checks) noteSync(now time.Time, took time.Duration) {
 	c.syncs.note(now, took)
 	hasProcessStalled := took > awake.Interval && c.awakeBetween(now.Add(-took), now) < took
 	if !hasProcessStalled {
@@ -81,16 +81,12 @@ func (c *selfChecks) noteSync(now time.Time, took time.Duration) {
 }
 
 // SlowestSyncs has the slowest sync of each second of the last minute, by its age in seconds.
-func (p *Plane) SlowestSyncs() map[int32]time.Duration { return p.checks.slowestSyncsByAge() }
-
-func (c *selfChecks) slowestSyncsByAge() map[int32]time.Duration {
+func (c *Checks) SlowestSyncs() map[int32]time.Duration {
 	return c.slowestSyncs.byAge(time.Now(), keptSeconds)
 }
 
 // Pace returns the typical time of recent syncs, and the typical delay of timers. Each is nil while it is unknown.
-func (p *Plane) Pace() (syncTime, schedulingDelay *time.Duration) { return p.checks.pace() }
-
-func (c *selfChecks) pace() (syncTime, schedulingDelay *time.Duration) {
+func (c *Checks) Pace() (syncTime, schedulingDelay *time.Duration) {
 	now := time.Now()
 	return c.syncs.typical(now), c.delays.typical(now)
 }

@@ -9,10 +9,10 @@ import (
 	"github.com/ister-mq/ister/internal/leaf/advice"
 )
 
-func init() { checks = append(checks, (*selfChecks).checkProducers) }
+func init() { checks = append(checks, (*Checks).checkProducers) }
 
 // checkProducers reports producer state that is at its bound.
-func (c *selfChecks) checkProducers() (found refusal.Findings) {
+func (c *Checks) checkProducers() (found refusal.Findings) {
 	load := c.host.ProducerLoad()
 	if !load.IsRefusing && !load.IsForgettingEarly {
 		return nil

@@ -12,7 +12,7 @@ import (
 	"github.com/ister-mq/ister/internal/leaf/advice"
 )
 
-func init() { checks = append(checks, (*selfChecks).checkSaturation, (*selfChecks).checkFollowers) }
+func init() { checks = append(checks, (*Checks).checkSaturation, (*Checks).checkFollowers) }
 
 const (
 	// saturatedLasting is from when on saturation is reported. A shorter one is a burst.
@@ -39,7 +39,7 @@ func (a *Admitter) wasSaturated(now time.Time) bool {
 
 // checkSaturation reports that producers wait for admission. It is information: the broker works as it should, and
 // adding a broker, which is the remedy, must not be blocked.
-func (c *selfChecks) checkSaturation() (found refusal.Findings) {
+func (c *Checks) checkSaturation() (found refusal.Findings) {
 	r := c.admitter.Saturation()
 	if !isLasting(r) {
 		return c.checkHeldReaders()
@@ -64,7 +64,7 @@ func (c *selfChecks) checkSaturation() (found refusal.Findings) {
 }
 
 // checkHeldReaders names the consumers whose old reads take all that producers leave. They explain a full link.
-func (c *selfChecks) checkHeldReaders() (found refusal.Findings) {
+func (c *Checks) checkHeldReaders() (found refusal.Findings) {
 	used := c.usage()
 	if !used.isReaderHeld {
 		return nil
@@ -108,7 +108,7 @@ func (u usage) describe(notable int) (clauses string) {
 }
 
 // checkFollowers names the followers that have held producers back, and are still much slower than the others.
-func (c *selfChecks) checkFollowers() (found refusal.Findings) {
+func (c *Checks) checkFollowers() (found refusal.Findings) {
 	self, _ := c.control.Self()
 	for _, f := range c.admitter.slowFollowers() {
 		message := fmt.Sprintf("broker %d copies from broker %d at %s, and other followers at %s: "+

@@ -9,7 +9,7 @@ import (
 	"github.com/ister-mq/ister/internal/leaf/advice"
 )
 
-func init() { checks = append(checks, (*selfChecks).checkStall) }
+func init() { checks = append(checks, (*Checks).checkStall) }
 
 // diskWait is since when one goroutine has waited for the disk.
 type diskWait struct {
@@ -33,7 +33,7 @@ func (w *diskWait) since() time.Time {
 }
 
 // oldestDiskWait returns the start time of the oldest unfinished write or sync, or zero if there is none.
-func (c *selfChecks) oldestDiskWait() time.Time {
+func (c *Checks) oldestDiskWait() time.Time {
 	oldest := earlier(c.ownFiles.since(), c.fetchersDiskWait())
 	for _, l := range c.host.active() {
 		if !l.mu.TryLock() {
@@ -51,7 +51,7 @@ func (c *selfChecks) oldestDiskWait() time.Time {
 }
 
 // checkStall names a disk that hangs. The times of syncs cannot show that, since only a sync that ends has one.
-func (c *selfChecks) checkStall() (found refusal.Findings) {
+func (c *Checks) checkStall() (found refusal.Findings) {
 	since := c.oldestDiskWait()
 	if since.IsZero() {
 		return nil

@@ -20,7 +20,7 @@ func TestHungDiskIsNamedInEveryRole(t *testing.T) {
 					c.send(id, "x")
 					wantNamed := func(want int) {
 						for i, m := range c.nodes {
-							if got := codesOf(m.plane.Findings()); slices.Contains(got, "DISK_STALLED") != (i == want) {
+							if got := codesOf(m.plane.checks.Findings()); slices.Contains(got, "DISK_STALLED") != (i == want) {
 								t.Errorf("node %d reports %v", m.id, got)
 							}
 						}

@@ -18,6 +18,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/record"
 	"github.com/ister-mq/ister/broker/internal/refusal"
+	"github.com/ister-mq/ister/broker/internal/remote"
 	"github.com/ister-mq/ister/broker/internal/vfs"
 	"github.com/ister-mq/ister/internal/leaf/xslices"
 )
@@ -66,7 +67,7 @@ func TestNoStateThatRefusesWritesGoesUnreported(t *testing.T) {
 				isReported := func() bool {
 					now := time.Now()
 					m.plane.checks.watchWrites(now)
-					isFull, _ := m.plane.DiskCheck()
+					isFull, _ := m.plane.checks.DiskCheck()
 					return isFull || len(m.plane.checks.judgeWrites(now.Add(refusedLasting))) > 0
 				}
 				if isReported() {
@@ -241,7 +242,7 @@ func TestProducerStateAtItsBoundIsReported(t *testing.T) {
 		producer++
 		return refusal.Is(m.produceAs(id, producer, 0).Err, refusal.Overloaded)
 	})
-	if found := codesOf(m.plane.Findings()); !slices.Equal(found, []refusal.Reason{"PRODUCER_STATE_FULL"}) {
+	if found := codesOf(m.plane.checks.Findings()); !slices.Equal(found, []refusal.Reason{"PRODUCER_STATE_FULL"}) {
 		t.Errorf("got %v", found)
 	}
 }
@@ -249,10 +250,10 @@ func TestProducerStateAtItsBoundIsReported(t *testing.T) {
 func TestWhatATieredTopicKeepsOnTheDiskIsReported(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1, func(cfg *Config) {
-		cfg.Remote = Remote{Location: t.TempDir(), ChunkBytes: 4096, Memory: memory.New(16 << 20)}
+		cfg.Remote = remote.Config{Location: t.TempDir(), ChunkBytes: 4096, Memory: memory.New(16 << 20)}
 	})
 	m := c.nodes[0]
-	eventually(t, "the store is reached", func() bool { return m.plane.tier.reachedStore() != nil })
+	eventually(t, "the store is reached", func() bool { return m.plane.remote.Reached() != nil })
 	id := c.topic("t", map[string]string{"remote.storage.enable": "true"}, 1)
 	write := func() {
 		for range 4 {
@@ -261,7 +262,7 @@ func TestWhatATieredTopicKeepsOnTheDiskIsReported(t *testing.T) {
 	}
 	write()
 	eventually(t, "a shorter local retention is advised, and nothing is behind", func() bool {
-		_, steps := m.plane.DiskCheck()
+		_, steps := m.plane.checks.DiskCheck()
 		isAdvised := len(steps) == 1 && slices.Contains(steps[0].Command, "local.retention.ms=60000")
 		return isAdvised && len(behindAfter(m.plane, time.Hour)) == 0
 	})

@@ -10,7 +10,7 @@ import (
 	"github.com/ister-mq/ister/internal/leaf/userinput"
 )
 
-func init() { checks = append(checks, (*selfChecks).checkUploads) }
+func init() { checks = append(checks, (*Checks).checkUploads) }
 
 const (
 	// The growth of the upload backlog is measured over uploadSpanMin at least, which a burst that the store takes well
@@ -78,16 +78,16 @@ func (s *settings) awaitsUpload() bool {
 
 // watchUploads samples the backlog after each full round of tiering. Leaders that keep up have a backlog of at most
 // Remote.TailBytes.
-func (c *selfChecks) watchUploads(round *tierRound, now time.Time) {
+func (c *Checks) watchUploads(round *tierRound, now time.Time) {
 	sample := uploadSample{at: now, backlog: round.dueBytes, room: c.disk.free.Load() - c.cfg.DiskReserveBytes}
 	c.uploads.note(sample, c.disk.known.Load() && round.ledDueBytes > int64(c.cfg.Remote.TailBytes))
 }
 
 // checkUploads warns when the store works, but so slowly that the disk will soon be full. Health has findings of its
 // own for a store that fails, and for a disk that is full.
-func (c *selfChecks) checkUploads() (found refusal.Findings) {
+func (c *Checks) checkUploads() (found refusal.Findings) {
 	latest, rate := c.uploads.growth()
-	if rate == 0 || latest.room <= 0 || c.tier.reachedStore() == nil {
+	if rate == 0 || latest.room <= 0 || c.remote.Reached() == nil {
 		return nil
 	}
 	secondsLeft := latest.room / rate

@@ -8,16 +8,17 @@ import (
 
 	memory "github.com/ister-mq/ister/broker/internal/budget"
 	"github.com/ister-mq/ister/broker/internal/refusal"
+	"github.com/ister-mq/ister/broker/internal/remote"
 )
 
 func TestUploadsAreJudgedByTheTimeThatIsLeft(t *testing.T) {
 	t.Parallel()
 	const mb = 1 << 20
 	c := newCluster(t, 1, func(cfg *Config) {
-		cfg.Remote = Remote{Location: t.TempDir(), Memory: memory.New(16 << 20)}
+		cfg.Remote = remote.Config{Location: t.TempDir(), Memory: memory.New(16 << 20)}
 	})
 	running := c.nodes[0].plane
-	eventually(t, "the store is reached", func() bool { return running.tier.reachedStore() != nil })
+	eventually(t, "the store is reached", func() bool { return running.remote.Reached() != nil })
 	for name, one := range map[string]struct {
 		seconds int64
 		// Both are in MiB, after some seconds.
@@ -37,10 +38,9 @@ func TestUploadsAreJudgedByTheTimeThatIsLeft(t *testing.T) {
 		},
 	} {
 		// The running plane would add samples of its own.
-		p := &Plane{cfg: running.cfg, control: running.control}
-		p.checks = newSelfChecks(p)
-		p.tier.control, p.checks.control = running.control, running.control
-		p.tier.store.Store(running.tier.store.Load())
+		p := &Plane{cfg: running.cfg, control: running.control, remote: running.remote}
+		p.checks = newChecks(p)
+		p.checks.control = running.control
 		p.disk.known.Store(true)
 		for second := range one.seconds + 1 {
 			p.disk.free.Store(one.free(second) * mb)

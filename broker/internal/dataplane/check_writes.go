@@ -12,7 +12,7 @@ import (
 	"github.com/ister-mq/ister/internal/leaf/advice"
 )
 
-func init() { checks = append(checks, (*selfChecks).checkWrites) }
+func init() { checks = append(checks, (*Checks).checkWrites) }
 
 // refusedLasting is how long a partition has to refuse writes for that to be a state, and not a change of its leader.
 const refusedLasting = 3 * time.Second
@@ -28,7 +28,7 @@ var errStalled = refusal.New(refusal.OutcomeUnknown, "", "the disk does not fini
 
 // admits returns what produceOne would answer any batch with, by the same predicates. A full disk is left to
 // DiskCheck, since it concerns the whole node. isKnown is false while somebody else holds the replica's lock.
-func (c *selfChecks) admits(state *metadata.Partition, lease bool, now time.Time) (isKnown bool, err error) {
+func (c *Checks) admits(state *metadata.Partition, lease bool, now time.Time) (isKnown bool, err error) {
 	if known := state.Impairment(state.Leader); known != nil && known.State == metadata.CopyStalled {
 		if c.disk.full.Load() {
 			return true, nil
@@ -54,7 +54,7 @@ func (c *selfChecks) admits(state *metadata.Partition, lease bool, now time.Time
 
 // watchWrites notes which partitions refuse writes, among those that this node should lead.
 // Only watchLoop calls it.
-func (c *selfChecks) watchWrites(now time.Time) {
+func (c *Checks) watchWrites(now time.Time) {
 	self, _ := c.control.Self()
 	lease := c.control.LeaseValid()
 	before, refused := c.refusedWrites(), map[model.Partition]refusedWrites{}
@@ -81,7 +81,7 @@ func (c *selfChecks) watchWrites(now time.Time) {
 }
 
 // mayRefuseWrites lists the partitions that are worth asking. An idle leader takes writes while the lease holds.
-func (c *selfChecks) mayRefuseWrites(im *metadata.Image, lease bool) []model.Partition {
+func (c *Checks) mayRefuseWrites(im *metadata.Image, lease bool) []model.Partition {
 	ids := im.ChangedSince(c.reconciled()).Partitions // that are not carried out yet
 	locals := c.host.active()
 	if !lease {
@@ -93,16 +93,16 @@ func (c *selfChecks) mayRefuseWrites(im *metadata.Image, lease bool) []model.Par
 	return ids
 }
 
-func (c *selfChecks) refusedWrites() map[model.Partition]refusedWrites {
+func (c *Checks) refusedWrites() map[model.Partition]refusedWrites {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.refused
 }
 
-func (c *selfChecks) checkWrites() refusal.Findings { return c.judgeWrites(time.Now()) }
+func (c *Checks) checkWrites() refusal.Findings { return c.judgeWrites(time.Now()) }
 
 // judgeWrites names the partitions that have refused writes for refusedLasting, and still do.
-func (c *selfChecks) judgeWrites(now time.Time) (found refusal.Findings) {
+func (c *Checks) judgeWrites(now time.Time) (found refusal.Findings) {
 	self, _ := c.control.Self()
 	im, lease := c.control.Image(), c.control.LeaseValid()
 	refused, byReason := c.refusedWrites(), map[refusal.Reason][]model.Partition{}

@@ -220,7 +220,7 @@ func (c *cluster) start(m *testNode, clean bool) {
 	m.endpoint.SetIdentity(peer.Identity{Cluster: testCluster, Node: m.id, Incarnation: n.Incarnation, Epoch: m.epoch})
 	m.endpoint.HandleFetch(plane)
 	extents := func(_ context.Context, _ peer.Identity, ids []model.Partition) (any, error) {
-		return plane.Extents(ids), nil
+		return plane.verifier.Extents(ids), nil
 	}
 	m.endpoint.Handle(verify.ExtentsCall, peer.MembersOnly, peer.Decoded(extents))
 	m.endpoint.Start()

@@ -10,6 +10,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/refusal"
+	"github.com/ister-mq/ister/internal/leaf/parallel"
 )
 
 // The log start that clients see is the leader's own, and it must not go back whichever replica leads later. So the
@@ -200,7 +201,7 @@ func (p *Plane) advanceDeletions(locals []*local) (waiting []*local) {
 // metadata to get their starts.
 func advanceEach(locals []*local, mayNote func() bool) (waiting, noted []*local, starts []metadata.LogStart) {
 	waits, notes := make([]bool, len(locals)), make([]*metadata.LogStart, len(locals))
-	forEach(finishParallel, len(locals), func(n int) {
+	parallel.Each(finishParallel, len(locals), func(n int) {
 		// The last goes first. A request that takes the partitions in the same order would wait for each in turn.
 		i := len(locals) - 1 - n
 		waits[i], notes[i] = locals[i].advanceDeletion(mayNote())

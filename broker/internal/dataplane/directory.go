@@ -8,13 +8,12 @@ import (
 	"sync"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/segment"
 	"github.com/ister-mq/ister/broker/internal/telemetry"
 	"github.com/ister-mq/ister/broker/internal/vfs"
+	"github.com/ister-mq/ister/internal/leaf/parallel"
 )
 
 // The data directory, as far as this plane owns it:
@@ -97,7 +96,7 @@ func (p *Plane) openLog(id model.Partition, s *settings, o opening) (log *segmen
 	cfg := p.segmentConfig(id, s)
 	cfg.IsDirDurable = o.isDirDurable
 	// The mark is written before a directory is set aside, so it explains why there is none.
-	cfg.MustExist = !incomplete && (o.checkpointed > 0 || p.hasOpened(id))
+	cfg.MustExist = !incomplete && (o.checkpointed > 0 || p.opened.has(id))
 	log, recovery, err := p.openWhole(id, cfg, o)
 	if lost := new(loss); errors.As(err, &lost) && incomplete {
 		lost.isEndLost = true // It had not caught up yet.
@@ -105,7 +104,7 @@ func (p *Plane) openLog(id model.Partition, s *settings, o opening) (log *segmen
 	if err != nil {
 		return nil, condition{}, err
 	}
-	p.noteOpened(id)
+	p.opened.note(id)
 	if !incomplete && !o.isLossAccepted && log.LogEnd() < o.committed {
 		why = fmt.Sprintf("the log ends at offset %d, but was committed up to %d", log.LogEnd(), o.committed)
 		if err := p.markRebuilding(id, why); err != nil {
@@ -155,7 +154,7 @@ func (p *Plane) setAside(id model.Partition, reason string) error {
 	if err := p.markRebuilding(id, reason); err != nil {
 		return err
 	}
-	p.forgetOpened(id)
+	p.opened.forget(id)
 	to, err := segment.Quarantine(p.cfg.FS, p.logDir(id))
 	if err != nil && !vfs.IsNotExist(err) { // The directory may be what was lost.
 		return fmt.Errorf("quarantine log %s: %w", id, err)
@@ -170,7 +169,7 @@ func (p *Plane) quarantineGivenUp(id model.Partition) bool {
 	if _, err := p.cfg.FS.Stat(p.logDir(id)); vfs.IsNotExist(err) {
 		return true
 	}
-	p.forgetOpened(id)
+	p.opened.forget(id)
 	to, err := segment.Quarantine(p.cfg.FS, p.logDir(id))
 	if err != nil {
 		p.log(telemetry.ReplicaNotDropped{Partition: id, Err: err})
@@ -287,7 +286,7 @@ func (p *Plane) closeLogs() error {
 	if err := p.flusher.Close(); err != nil {
 		clean = false
 	}
-	forEach(openParallel, len(locals), func(i int) { locals[i].closeLog() })
+	parallel.Each(openParallel, len(locals), func(i int) { locals[i].closeLog() })
 	for _, l := range locals {
 		if l.offline != nil {
 			clean = false
@@ -317,22 +316,9 @@ func (l *local) closeLog() {
 	}
 }
 
-// forEach runs f for 0..n-1 on at most parallel goroutines and waits.
-func forEach(parallel, n int, f func(i int)) {
-	var workers errgroup.Group
-	workers.SetLimit(parallel)
-	for i := range n {
-		workers.Go(func() error {
-			f(i)
-			return nil
-		})
-	}
-	_ = workers.Wait() // None fails.
-}
-
 // markDeleted renames a log's directory, if there is one. The caller syncs the new name.
 func (p *Plane) markDeleted(id model.Partition) (renamed string, err error) {
-	p.trashOpened(id)
+	p.opened.trash(id, p.logDir(id))
 	if _, err := p.cfg.FS.Stat(p.logDir(id)); vfs.IsNotExist(err) {
 		return "", nil
 	}

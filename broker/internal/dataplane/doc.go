@@ -42,12 +42,12 @@
 // and tell the fetchers what to copy. Other goroutines call wake, revisit, giveUpAgain, listRetired, reportDeleted
 // and audit.
 //
-// Tiering has two owners. nodeTier has the store, the audits and the node's rules, and runs the loops. It calls the
-// plane through tierHost and the functions that newNodeTier gives it. Each replica has its own rules and lanes in
-// local.tier, and carries out its own actions.
+// Tiering has two owners. The type Tiering has the node's rules, and runs the loops. It calls the plane through
+// tierHost and the functions that newTiering gives it, and gets the store from package remote. Each replica has its own
+// rules and lanes in local.tier, and carries out its own actions.
 //
-// selfChecks owns the observations behind the findings for health. newSelfChecks gives it its parts of the plane.
-// Replicas, fetchers and housekeeping report their timings to it, and nodeTier reports the upload backlog.
+// Checks owns the observations behind the findings for health. newChecks gives it its parts of the plane.
+// Replicas, fetchers and housekeeping report their timings to it, and Tiering reports the upload backlog.
 //
 // A loop visits Plane.active, or Plane.changed with a feed of its own. Plane.snapshot lists all replicas, and is for a
 // start, a stop, a request about all of them, and work that is bounded for each second.
@@ -115,7 +115,7 @@
 //	restored.go       a data directory that is an older copy
 //	delete.go         DeleteRecords and DeleteBefore
 //	deletion.go       moving the log start so that it never goes back
-//	check.go          selfChecks: what the plane tells health
+//	check.go          Checks: what the plane tells health
 //	check_writes.go   partitions that refuse writes
 //	check_commits.go  partitions that take writes and confirm none
 //	check_damage.go   damaged records in a replica that has to go on serving
@@ -134,20 +134,14 @@
 //	purge.go          removing what was given up
 //	retention.go      what the age of records brings: closing segments, deleting them
 //	ages.go           followers learn how old the records are that they have
-//	tier.go           nodeTier, the heads of tiered partitions, and the facts for package tiering
+//	tier.go           Tiering, the heads of tiered partitions, and the facts for package tiering
 //	tier_lanes.go     asking those rules, and running the actions that they give
 //	tier_delete.go    all that tiering deletes, on the disk and in the store
 //	tier_upload.go    what a leader writes to the store, and finding a newer manifest there
 //	tier_damage.go    finding what the store has lost, and writing it again
-//	tier_audit.go     comparing the whole store with the metadata, for health and verify
 //	tier_follower.go  followers that skip what is in the store
-//	tier_orphans.go   objects of which neither the metadata nor the catalog knows
-//	tier_store.go     reaching the remote store
 //	tier_read.go      reads below the local start
 //	tier_off.go       one log start for all replicas, once tiering is off
-//	tier_move.go      whether a location is the cluster's store, a copy, or where it has moved
-//	tier_catalog.go   what the controller writes into the store for other clusters, and the store's clock
-//	tier_restore.go   restoring topics from a store, taking it over, replacing it
 //	compact.go        compaction of this node's copies, each log by itself
 //	compact_pace.go   how fast a compaction goes
 //	compact_harm.go   whether a compaction slows writes
@@ -161,7 +155,7 @@
 //	checkpoint.go     high watermarks on disk
 //	checkpoint_table.go keeping that file up to date
 //	clock.go          the node's own time, which no wall clock moves
-//	verify.go         checksums of replicas, to compare them with those of other nodes
+//	verify.go         Verifier: checksums of replicas, to compare them with those of other nodes
 //	view.go           the rest of kafka.Backend
 //	transactions.go   which batches may begin a transaction
 //	plant_*.go        bugs for the simulators to catch, each behind its build tag

@@ -18,6 +18,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/telemetry"
 	"github.com/ister-mq/ister/broker/internal/vfs"
 	"github.com/ister-mq/ister/internal/leaf/advice"
+	"github.com/ister-mq/ister/internal/leaf/parallel"
 	"github.com/ister-mq/ister/internal/leaf/sleep"
 )
 
@@ -36,7 +37,7 @@ const (
 // errForkedApart takes a replica with a forkNote offline, to be set aside and copied anew.
 var errForkedApart = errors.New(forkReason)
 
-func init() { checks = append(checks, (*selfChecks).checkForked) }
+func init() { checks = append(checks, (*Checks).checkForked) }
 
 // Suspend closes all replicas, and stops all deletion. The node must have given up its registration, and the plane goes
 // on with the first image that has its next one.
@@ -76,7 +77,7 @@ func (p *Plane) KeepForked(ctx context.Context, majority *metadata.Image) error 
 			}
 		}
 		failures := make([]error, len(logs))
-		forEach(openParallel, len(logs), func(i int) {
+		parallel.Each(openParallel, len(logs), func(i int) {
 			failures[i] = p.writeForkNote(p.logDir(logs[i]), p.control.Image().PartitionName(logs[i]))
 		})
 		if err := cmp.Or(failures...); err != nil {
@@ -216,7 +217,7 @@ func (r *reconciler) closeAll() {
 		}
 		r.marks[l.id], _ = l.mark()
 	}
-	forEach(openParallel, len(logs), func(i int) {
+	parallel.Each(openParallel, len(logs), func(i int) {
 		p.flusher.Detach(logs[i])
 		_ = logs[i].Close(true) // Opening it again recovers it, and holds it against its high watermark.
 	})
@@ -244,7 +245,7 @@ func (r *reconciler) keepIfForked(id model.Partition, majority *metadata.Image) 
 			return err
 		}
 	}
-	p.forgetOpened(id)
+	p.opened.forget(id)
 	to, err := segment.Quarantine(p.cfg.FS, p.logDir(id))
 	if err != nil {
 		return err
@@ -266,7 +267,7 @@ func hasLedApart(self model.NodeID, own, theirs *metadata.Partition) bool {
 }
 
 // describeForked names a directory that was quarantined because of a fork. It gives nothing for any other.
-func (c *selfChecks) describeForked(dir string) []string {
+func (c *Checks) describeForked(dir string) []string {
 	name, err := vfs.ReadFile(c.cfg.FS, path.Join(dir, forkNote), forkNoteBytesMax)
 	if err != nil {
 		return nil
@@ -274,7 +275,7 @@ func (c *selfChecks) describeForked(dir string) []string {
 	return []string{strings.TrimSpace(string(name)) + " in " + dir}
 }
 
-func (c *selfChecks) checkForked() (found refusal.Findings) {
+func (c *Checks) checkForked() (found refusal.Findings) {
 	kept := c.directories.Load()
 	if kept == nil || len(kept.forked) == 0 {
 		return nil

@@ -18,6 +18,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/peer"
 	"github.com/ister-mq/ister/broker/internal/refusal"
+	"github.com/ister-mq/ister/internal/leaf/parallel"
 	"github.com/ister-mq/ister/internal/leaf/sleep"
 	"github.com/ister-mq/ister/internal/leaf/xslices"
 )
@@ -152,7 +153,7 @@ type told struct {
 func (p *Plane) tellLeaders(ctx context.Context, nodes []model.NodeID, r holdRequest) (t told) {
 	self, _ := p.control.Self()
 	isInForce, errs := make([]bool, len(nodes)), make([]error, len(nodes))
-	forEach(len(nodes), len(nodes), func(i int) {
+	parallel.Each(len(nodes), len(nodes), func(i int) {
 		if nodes[i] == self {
 			isInForce[i] = p.holdHere(r)
 		} else {

@@ -156,7 +156,7 @@ var moments = []struct {
 
 // isWhole reports that a node has an open log of exactly these offsets, and that the controller counts on it.
 func (c *cluster) isWhole(m *testNode, id model.Partition, start, end model.Offset) bool {
-	p, e := c.image().Partition(id), m.plane.Extents([]model.Partition{id})[0]
+	p, e := c.image().Partition(id), m.plane.verifier.Extents([]model.Partition{id})[0]
 	return e.Fault == "" && e.Start == start && e.End == end && model.HasNode(p.ISR, m.id) && p.Impairment(m.id) == nil
 }
 
@@ -227,7 +227,7 @@ func (c *cluster) awaitLoss(t *testing.T, m *testNode, id model.Partition) strin
 		return known != nil && known.State == metadata.CopyIncomplete &&
 			strings.Contains(c.image().WhyOffline(p), "has lost committed records")
 	})
-	e := m.plane.Extents([]model.Partition{id})[0]
+	e := m.plane.verifier.Extents([]model.Partition{id})[0]
 	if !e.IsIncomplete {
 		t.Fatalf("the replica says %+v", e)
 	}
@@ -383,12 +383,12 @@ func TestDamageInTheOnlyReplicaIsAFindingUntilItIsGivenUp(t *testing.T) {
 	c := newCluster(t, 1, nil)
 	id, m := c.filled(t, 0, "sync", 1), c.nodes[0]
 	damageFirstSegment(t, m.memory, m.files(t, id).dir)
-	extents := map[model.NodeID]verify.Extent{m.id: m.plane.Extents([]model.Partition{id})[0]}
+	extents := map[model.NodeID]verify.Extent{m.id: m.plane.verifier.Extents([]model.Partition{id})[0]}
 	check := verify.Begin(c.image().Partition(id), false, extents, 0, 1<<20)
 	if check.Question() == nil {
 		t.Fatal("verify does not read the replica")
 	}
-	check.Take(map[model.NodeID]verify.Answer{m.id: m.plane.Sums(t.Context(), []verify.Question{*check.Question()})[0]})
+	check.Take(map[model.NodeID]verify.Answer{m.id: m.plane.verifier.Sums(t.Context(), []verify.Question{*check.Question()})[0]})
 	if problems := check.Result().Problems; len(problems) != 1 || problems[0].Code != verify.ReplicaUnreadable {
 		t.Errorf("verify finds %+v", problems)
 	}
@@ -410,7 +410,7 @@ func TestLostDirectoryIsNoticedOnceTheUpgradeIsFinalized(t *testing.T) {
 	c := newClusterAt(t, metadata.Level4, 1, func(cfg *Config) { cfg.CheckpointInterval = time.Hour })
 	id, m := c.topic("orders", nil, 1), c.nodes[0]
 	c.send(id, "first")
-	if _, err := m.memory.Stat(m.plane.openedDir()); !vfs.IsNotExist(err) {
+	if _, err := m.memory.Stat(m.plane.opened.dir); !vfs.IsNotExist(err) {
 		t.Fatalf("format level 4 has the directory of level 5: %v", err)
 	}
 	c.must(&metadata.RaiseLevel{To: metadata.Level5})

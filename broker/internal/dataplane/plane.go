@@ -16,6 +16,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/peer"
+	"github.com/ister-mq/ister/broker/internal/remote"
 	"github.com/ister-mq/ister/broker/internal/segment"
 	"github.com/ister-mq/ister/broker/internal/telemetry"
 	"github.com/ister-mq/ister/broker/internal/tier"
@@ -119,7 +120,7 @@ type Config struct {
 	// Memory is the budget in which the write cache of the logs counts; nil: none.
 	Memory *memory.Budget
 
-	Remote Remote
+	Remote remote.Config
 
 	Logger  *slog.Logger       // nil: silent
 	Metrics *telemetry.Metrics // nil: a private set
@@ -226,12 +227,14 @@ type Plane struct {
 	producers     producerIDs
 	producerState producerState
 	gone          atomic.Value // []model.NodeID; see gone.go
-	keepsOpened   bool         // see keepOpened; reconcile's
+	opened        openedMarks
 	trash         trash
 	gradual       *vfs.Gradual
-	tier          nodeTier
+	remote        *remote.Manager
+	tier          Tiering
 	holds         memoryHolds
-	checks        selfChecks
+	checks        Checks
+	verifier      Verifier
 	ready         atomic.Bool // the first image was carried out
 	// wasSuspended is set by the first Suspend.
 	wasSuspended atomic.Bool
@@ -261,8 +264,11 @@ func Open(cfg Config) (*Plane, error) {
 	p.producers.turn = make(chan struct{}, 1)
 	p.cachePool = segment.NewCachePool(cfg.Memory)
 	p.pacer = newPacer(p)
-	p.tier = newNodeTier(p)
-	p.checks = newSelfChecks(p)
+	p.remote = newRemote(p)
+	p.tier = newTiering(p)
+	p.checks = newChecks(p)
+	p.verifier = Verifier{host: p, all: &p.all, ctx: p.ctx}
+	p.opened = openedMarks{fs: cfg.FS, dir: path.Join(cfg.Dir, "opened")}
 	p.freeGradually()
 	if err := p.openDirectories(); err != nil {
 		p.cancel()
@@ -277,10 +283,23 @@ func Open(cfg Config) (*Plane, error) {
 // Clean reports whether the node's last stop was orderly. Valid after Open.
 func (p *Plane) Clean() bool { return p.clean }
 
+// Remote returns the node's connection to the remote store.
+func (p *Plane) Remote() *remote.Manager { return p.remote }
+
+// Tiering returns the part that moves the replicas' records to the remote store.
+func (p *Plane) Tiering() *Tiering { return &p.tier }
+
+// Checks returns the part that finds problems for health.
+func (p *Plane) Checks() *Checks { return &p.checks }
+
+// Verifier returns the part that checks the replicas' files and records.
+func (p *Plane) Verifier() *Verifier { return &p.verifier }
+
 // Run begins to act on the control plane's images. Call it once.
 func (p *Plane) Run(control Control, peers Peers) {
 	p.control, p.peers = control, peers
 	p.tier.control, p.checks.control = control, control
+	p.remote.Connect(control, peers)
 	p.start(p.reconciler.run)
 	p.start(p.isrLoop)
 	p.start(p.housekeepingLoop)
@@ -301,12 +320,12 @@ func (p *Plane) Run(control Control, peers Peers) {
 	p.start(p.retentionLoop)
 	p.start(p.deletionLoop)
 	p.start(p.repairLoop)
-	p.start(p.presenceLoop)
+	p.start(p.verifier.presenceLoop)
 	peers.Handle(methodProducers, peer.MembersOnly, p.answerProducers)
 	p.start(p.lostProducersLoop)
 	peers.Handle(methodAges, peer.MembersOnly, p.answerAges)
 	p.start(p.agesLoop)
-	p.tier.handlePeers(peers)
+	peers.Handle(methodStarts, peer.MembersOnly, p.tier.answerStarts)
 	control.OnImage(func(_, _ *metadata.Image) { p.reconciler.wake() })
 }
 

@@ -15,12 +15,12 @@ const filesPerSecond = 500
 
 // presenceLoop goes round the open logs and takes those offline that have lost a file. Otherwise a replica would count
 // as whole until somebody read the file, which for one that is open or on a follower is never.
-func (p *Plane) presenceLoop() {
+func (v *Verifier) presenceLoop() {
 	next, debt := 0, 0
-	for range sleep.Every(p.ctx, time.Second) {
-		locals := p.all.list()
+	for range sleep.Every(v.ctx, time.Second) {
+		locals := v.all.list()
 		debt = max(debt-filesPerSecond, 0)
-		for left := len(locals); left > 0 && debt < filesPerSecond && p.ctx.Err() == nil; left-- {
+		for left := len(locals); left > 0 && debt < filesPerSecond && v.ctx.Err() == nil; left-- {
 			next = (next + 1) % len(locals)
 			debt += locals[next].checkFiles()
 			locals[next].reviewDamage()
@@ -43,69 +43,72 @@ func (l *local) checkFiles() int {
 	return files
 }
 
-// A log cannot prove that it existed once its whole directory is gone. So from format level 5 on, each log that has
-// been opened has an empty file outside it. That file is not synced and its errors are ignored: without it only this
-// proof is missing, and one that is left over has a new replica copied, which it would be anyway.
+// openedMarks prove that logs have existed, which a log cannot do once its whole directory is gone. From format level 5
+// on, each log that has been opened has an empty file outside it. That file is not synced and its errors are ignored:
+// without it only this proof is missing, and one that is left over has a new replica copied, which it would be anyway.
+type openedMarks struct {
+	fs     vfs.FS
+	dir    string
+	isKept bool // only reconcile sets it
+}
 
-func (p *Plane) openedDir() string { return path.Join(p.cfg.Dir, "opened") }
+func (o *openedMarks) file(id model.Partition) string { return path.Join(o.dir, id.String()) }
 
-func (p *Plane) openedMark(id model.Partition) string { return path.Join(p.openedDir(), id.String()) }
-
-// keepOpened begins to keep these files once the format level allows it, also for the logs that are open by then. It is
+// keep begins to keep these files once the format level allows it, also for the logs that are open by then. It is
 // for reconcile only.
-func (p *Plane) keepOpened(im *metadata.Image, self model.NodeID) {
-	if p.keepsOpened || im.Level < metadata.Level5 {
+func (o *openedMarks) keep(im *metadata.Image, self model.NodeID, replicas func() []*local) {
+	if o.isKept || im.Level < metadata.Level5 {
 		return
 	}
-	p.keepsOpened = true
-	_ = p.cfg.FS.MkdirAll(p.openedDir())
-	p.forgetUnplaced(im, self)
-	for _, l := range p.snapshot() {
+	o.isKept = true
+	_ = o.fs.MkdirAll(o.dir)
+	o.forgetUnplaced(im, self)
+	for _, l := range replicas() {
 		if log, _ := l.committed(); log != nil {
-			p.noteOpened(l.id)
+			o.note(l.id)
 		}
 	}
 }
 
-// hasOpened reports that this node has had a log of the partition, and has not given it up.
-func (p *Plane) hasOpened(id model.Partition) bool {
-	if !p.keepsOpened {
+// has reports that this node has had a log of the partition, and has not given it up.
+func (o *openedMarks) has(id model.Partition) bool {
+	if !o.isKept {
 		return false
 	}
-	_, err := p.cfg.FS.Stat(p.openedMark(id))
+	_, err := o.fs.Stat(o.file(id))
 	return err == nil
 }
 
-// noteOpened must follow the opening of the log, which makes its first segment durable.
-func (p *Plane) noteOpened(id model.Partition) {
-	if !p.keepsOpened {
+// note must follow the opening of the log, which makes its first segment durable.
+func (o *openedMarks) note(id model.Partition) {
+	if !o.isKept {
 		return
 	}
-	if f, err := p.cfg.FS.Create(p.openedMark(id)); err == nil {
+	if f, err := o.fs.Create(o.file(id)); err == nil {
 		_ = f.Close()
 	}
 }
 
-func (p *Plane) forgetOpened(id model.Partition) { _ = p.cfg.FS.Remove(p.openedMark(id)) }
+func (o *openedMarks) forget(id model.Partition) { _ = o.fs.Remove(o.file(id)) }
 
-// trashOpened is forgetOpened without an unlink, for a log that is about to be deleted. The file moves into the log's
+// trash is forget without an unlink, for a log that is about to be deleted. The file moves into the log's
 // directory, and is purged with it. Should the log be opened again instead, it removes the file as a temporary file.
-func (p *Plane) trashOpened(id model.Partition) {
-	if _, err := p.cfg.FS.Stat(p.openedMark(id)); vfs.IsNotExist(err) {
+func (o *openedMarks) trash(id model.Partition, logDir string) {
+	if _, err := o.fs.Stat(o.file(id)); vfs.IsNotExist(err) {
 		return
 	}
-	if p.cfg.FS.Rename(p.openedMark(id), path.Join(p.logDir(id), "opened.tmp")) != nil {
-		p.forgetOpened(id)
+	if o.fs.Rename(o.file(id), path.Join(logDir, "opened.tmp")) != nil {
+		o.forget(id)
 	}
 }
 
 // forgetUnplaced removes the files that a crash has left over.
-func (p *Plane) forgetUnplaced(im *metadata.Image, self model.NodeID) {
-	names, _ := p.cfg.FS.List(p.openedDir())
+func (o *openedMarks) forgetUnplaced(im *metadata.Image, self model.NodeID) {
+	names, _ := o.fs.List(o.dir)
 	for _, name := range names {
 		id, err := model.ParsePartition(name)
 		if state := im.Partition(id); err == nil && (state == nil || !model.HasNode(state.Replicas, self)) {
-			p.forgetOpened(id)
+			o.forget(id)
 		}
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/refusal"
 	"github.com/ister-mq/ister/broker/internal/segment"
 	"github.com/ister-mq/ister/broker/internal/tier"
+	"github.com/ister-mq/ister/broker/internal/tiering"
 	"github.com/ister-mq/ister/internal/leaf/sleep"
 )
 
@@ -281,7 +282,7 @@ func (p *Plane) read(request *dataapi.FetchRequest, index, maxBytes int, atLeast
 		return result, buffer{}
 	case part.Offset < localStart:
 		want := tier.Want{From: part.Offset, UpTo: readable, LocalStart: localStart, MaxBytes: maxBytes, AtLeastOne: atLeastOne}
-		if err := l.readStored(request, placeOf(im, l.id), want, &result, out); err != nil {
+		if err := l.readStored(request, tiering.PlaceOf(im, l.id), want, &result, out); err != nil {
 			out.stalled = append(out.stalled, stalled{index, err})
 		}
 		return result, buffer{}
@@ -494,7 +495,7 @@ func (p *Plane) listOffset(ctx context.Context, q dataapi.OffsetQuery, s standin
 
 	localStart := log.LogStart()
 	im := p.control.Image()
-	place := placeOf(im, q.ID)
+	place := tiering.PlaceOf(im, q.ID)
 	switch {
 	case q.Timestamp != dataapi.TimestampLatest && place.Head != nil && place.Head.Unsure:
 		none.Err = errStore(q.ID, errNotListed)
@@ -533,7 +534,7 @@ func (l *local) offsetForTime(ctx context.Context, log *segment.Log, timestamp i
 		}
 	}
 	searched := log.LogStart() // Nothing below it is left to look at.
-	if place := placeOf(l.plane.control.Image(), l.id); earliest(searched, place.Head) < searched {
+	if place := tiering.PlaceOf(l.plane.control.Image(), l.id); earliest(searched, place.Head) < searched {
 		if found, wanted, err = l.storedForTime(ctx, place, timestamp, wanted); found != nil || err != nil {
 			return found, err
 		}

@@ -170,7 +170,7 @@ func (r *reconciler) reconcile(old, im *metadata.Image) {
 			p.cfg.Logger.Error("log directories not read", "error", err)
 		}
 	}
-	p.keepOpened(im, self)
+	p.opened.keep(im, self, p.snapshot)
 	partitions := change.Partitions
 	if nodes := reregistered(old, im, change.Nodes); len(nodes) > 0 {
 		partitions = r.withLed(partitions, nodes)

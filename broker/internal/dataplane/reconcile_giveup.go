@@ -11,6 +11,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/segment"
 	"github.com/ister-mq/ister/broker/internal/telemetry"
+	"github.com/ister-mq/ister/internal/leaf/parallel"
 )
 
 // withdrawn is a copy that serves no more, and is still on disk.
@@ -42,7 +43,7 @@ func (r *reconciler) withdraw(id model.Partition, reason string) withdrawn {
 func (r *reconciler) discardAll(im *metadata.Image, self model.NodeID, gone []withdrawn) {
 	p := r.plane
 	results := make([]discarded, len(gone))
-	forEach(openParallel, len(gone), func(i int) { results[i] = p.discard(gone[i]) })
+	parallel.Each(openParallel, len(gone), func(i int) { results[i] = p.discard(gone[i]) })
 	for _, result := range results {
 		if result.renamed != "" {
 			r.renamed = append(r.renamed, result.renamed)

@@ -8,6 +8,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/replica"
 	"github.com/ister-mq/ister/broker/internal/telemetry"
+	"github.com/ister-mq/ister/internal/leaf/parallel"
 )
 
 // openNew opens, in parallel, the logs of partitions that this node now holds. They can be
@@ -31,7 +32,7 @@ func (r *reconciler) openNew(im *metadata.Image, self model.NodeID, ids []model.
 	}
 	isDirDurable := p.makeLogDirs(missing)
 	opened := make([]bool, len(missing))
-	forEach(openParallel, len(missing), func(i int) {
+	parallel.Each(openParallel, len(missing), func(i int) {
 		if opened[i] = p.ctx.Err() == nil; opened[i] {
 			o := r.openingOf(im, missing[i])
 			o.isDirDurable = isDirDurable

@@ -25,7 +25,7 @@ func (p *Plane) Report() membership.Report {
 		Bytes:      map[model.Partition]int64{},
 		Tails:      map[model.Partition]placement.Tail{},
 		Load:       p.pacer.load(),
-		SeeksStore: p.tier.seeksStore(),
+		SeeksStore: p.remote.SeeksStore(),
 		Known:      isKnown,
 	}
 	report.MoveBytesMax, report.MoveBytes = p.pacer.copyRates()

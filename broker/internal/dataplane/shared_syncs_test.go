@@ -56,7 +56,7 @@ func TestNewTopicTakesWritesWhileUnlinkHangs(t *testing.T) {
 	c.send(fresh, "new")
 
 	heal()
-	for _, dir := range []string{m.plane.logsDir(), m.plane.openedDir()} {
+	for _, dir := range []string{m.plane.logsDir(), m.plane.opened.dir} {
 		eventually(t, "only the new topic is left in "+dir, func() bool {
 			names, err := m.fs.List(dir)
 			return err == nil && slices.Equal(names, []string{fresh.String()})
@@ -146,7 +146,7 @@ func TestPowerCutAnywhereInATopicsLifeKeepsAcknowledgedRecords(t *testing.T) {
 			return err == nil
 		}
 		for i, id := range ids {
-			cfg := segment.Config{FS: cut.disk, Dir: p.logDir(id), MustExist: exists(p.openedMark(id))}
+			cfg := segment.Config{FS: cut.disk, Dir: p.logDir(id), MustExist: exists(p.opened.file(id))}
 			if deleted := cfg.Dir + ".deleted-1"; cut.isDeleted || exists(deleted) {
 				cfg.Dir = deleted
 			}

@@ -6,44 +6,24 @@ import (
 	"sync/atomic"
 	"time"
 
-	memory "github.com/ister-mq/ister/broker/internal/budget"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
-	"github.com/ister-mq/ister/broker/internal/peer"
+	"github.com/ister-mq/ister/broker/internal/remote"
 	"github.com/ister-mq/ister/broker/internal/segment"
 	"github.com/ister-mq/ister/broker/internal/telemetry"
 	"github.com/ister-mq/ister/broker/internal/tier"
 	"github.com/ister-mq/ister/broker/internal/tiering"
-	"github.com/ister-mq/ister/internal/objectstore"
 )
 
 // The log of a tiered partition knows nothing of the store: its start is the local start, in which replicas differ.
 // What clients see as the start is in the partition's head, which the controller keeps (decision 32).
 
-// Remote says how a node reaches the remote store.
-type Remote struct {
-	// Location is where the store is; "": where the metadata says, if anywhere.
-	Location string
-	// Open is objectstore.OpenRemote if nil.
-	Open       func(location string) (objectstore.Store, error)
-	ChunkBytes int
-	// TailBytes bounds what the partitions that are led here have outside the store, together.
-	TailBytes int
-	// Memory is that of all clients.
-	Memory *memory.Budget
-	// OnRefused is told why a node that has just started cannot use the store, if that is its own fault.
-	OnRefused func(error)
-}
-
-// tierHost lists the methods of Plane that nodeTier calls.
+// tierHost lists the methods of Plane that Tiering calls.
 type tierHost interface {
 	start(f func())
-	log(e telemetry.Event)
 	call(ctx context.Context, id model.NodeID, method string, request, response any) error
 	awaitImages(ctx context.Context, limit time.Duration, n int, isPending func(i int) bool)
 
-	Ready() bool
-	Restored() bool
 	holdsPurge() bool
 
 	local(id model.Partition) *local
@@ -52,17 +32,13 @@ type tierHost interface {
 	DeleteBefore(id model.Partition, epoch model.LeaderEpoch, to model.Offset) error
 }
 
-// nodeTier runs tiered storage on one node. It reaches and audits the store, and schedules the work of the replicas. On
-// the controller it also writes the catalog.
-type nodeTier struct {
+// Tiering schedules the uploads, retention and repairs of a node's tiered replicas.
+type Tiering struct {
 	host    tierHost
+	remote  *remote.Manager
 	control Control         // set by Plane.Run
 	ctx     context.Context // ends when the plane begins to close
 	metrics *telemetry.Metrics
-
-	remote            Remote
-	grace             time.Duration // Config.RetiredGrace
-	retentionInterval time.Duration
 
 	reconciled  func() *metadata.Image      // returns the newest image that the reconciler has carried out
 	countVisits func([]*local) []*local     // see activity.visits
@@ -70,28 +46,44 @@ type nodeTier struct {
 
 	uploads feed      // for tierLoop
 	begin   sync.Once // starts its goroutines
-	store   atomic.Pointer[tier.Store]
-	// isJudged reports that the first attempt to reach the store has ended. isTried is set then too, or once that has
-	// taken firstProbeWait.
-	isJudged, isTried atomic.Bool
-	// isLate reports that this node was running when the cluster got its store.
-	isLate atomic.Bool
-	audits audits
-	// proven is the token by which other nodes have seen that this node's own location is the cluster's store.
-	proven atomic.Pointer[string]
 
 	// mu guards rules, and the rules of every replica. It is taken after local.mu.
 	mu    sync.Mutex
 	rules *tiering.Node
 }
 
-func newNodeTier(p *Plane) nodeTier {
-	return nodeTier{
-		host: p, ctx: p.ctx, metrics: p.metrics,
-		remote: p.cfg.Remote, grace: p.cfg.RetiredGrace, retentionInterval: p.cfg.RetentionInterval,
+func newTiering(p *Plane) Tiering {
+	return Tiering{
+		host: p, remote: p.remote, ctx: p.ctx, metrics: p.metrics,
 		reconciled: p.image.Load, countVisits: p.activity.count, onFullRound: p.checks.watchUploads,
 		rules: newTierRules(p.cfg),
 	}
+}
+
+func newRemote(p *Plane) *remote.Manager {
+	return remote.NewManager(p.ctx, p.cfg.Remote, remote.Host{
+		Start:             p.start,
+		Call:              p.call,
+		AwaitImages:       p.awaitImages,
+		Ready:             p.Ready,
+		Restored:          p.Restored,
+		AuditReplicas:     p.tier.auditReplicas,
+		Log:               p.log,
+		Metrics:           p.metrics,
+		Grace:             p.cfg.RetiredGrace,
+		RetentionInterval: p.cfg.RetentionInterval,
+	})
+}
+
+// follow starts tiering once this node or its cluster has a store.
+func (nt *Tiering) follow(im *metadata.Image) {
+	if !nt.remote.Follow(im) {
+		return
+	}
+	nt.begin.Do(func() {
+		nt.host.start(nt.tierLoop)
+		nt.host.start(nt.agreeLoop)
+	})
 }
 
 func newTierRules(cfg Config) *tiering.Node {
@@ -99,7 +91,7 @@ func newTierRules(cfg Config) *tiering.Node {
 		ChunkBytes:        int64(cfg.Remote.ChunkBytes),
 		TailBytes:         int64(cfg.Remote.TailBytes),
 		Grace:             cfg.RetiredGrace,
-		RetentionInterval: min(cfg.RetentionInterval, tierClockInterval),
+		RetentionInterval: min(cfg.RetentionInterval, remote.ClockInterval),
 	})
 }
 
@@ -127,59 +119,9 @@ func (l *local) withRules(use func(*tiering.Replica)) {
 	use(l.tier.rules)
 }
 
-// handlePeers registers the handlers of the peer calls about tiered storage.
-func (nt *nodeTier) handlePeers(peers Peers) {
-	peers.Handle(methodStore, peer.MembersOnly, nt.answerStore)
-	peers.Handle(methodSees, peer.MembersOnly, nt.answerSees)
-	peers.Handle(methodStarts, peer.MembersOnly, nt.answerStarts)
-}
-
-// follow starts tiering once this node or its cluster has a store.
-func (nt *nodeTier) follow(im *metadata.Image) {
-	if im.Tier == nil && nt.remote.Location == "" {
-		nt.isLate.Store(true)
-		return
-	}
-	nt.begin.Do(func() {
-		nt.host.start(nt.reachLoop)
-		nt.host.start(nt.tierLoop)
-		nt.host.start(nt.tierClockLoop)
-		nt.host.start(nt.agreeLoop)
-		nt.host.start(nt.catalogLoop)
-		nt.host.start(nt.heartbeatLoop)
-	})
-}
-
-// reachedStore returns the store if it is the cluster's and its latest requests have worked, and nil otherwise.
-func (nt *nodeTier) reachedStore() *tier.Store {
-	s, t := nt.store.Load(), nt.control.Image().Tier
-	if s != nil && t != nil && s.IsUsable() && s.Token() == t.Token {
-		return s
-	}
-	return nil
-}
-
-// storeState says how the store answers this node. The store is nil unless it is usable.
-func (nt *nodeTier) storeState() (*tier.Store, tiering.StoreState) {
-	if s := nt.reachedStore(); s != nil {
-		return s, tiering.StoreUsable
-	}
-	switch s := nt.store.Load(); {
-	case s != nil && s.IsLost():
-		return nil, tiering.StoreLost
-	case !nt.isTried.Load():
-		return nil, tiering.StoreUntried
-	}
-	return nil, tiering.StoreAway
-}
-
 // head is the partition's head by the newest image, or nil. It must be asked after the local start that it is compared
 // with, since that follows it.
 func (l *local) head() *metadata.Head { return l.plane.control.Image().Head(l.id) }
-
-func placeOf(im *metadata.Image, id model.Partition) tier.Place {
-	return tier.Place{Prefix: im.StorePrefix(id), Head: im.Head(id)}
-}
 
 // earliest is the log start that clients see.
 func earliest(localStart model.Offset, head *metadata.Head) model.Offset {
@@ -251,7 +193,7 @@ func (l *local) tierFacts() *tierFacts {
 	}
 	start := l.log.LogStart() // It is read before the image, since it follows the head.
 	im := l.plane.control.Image()
-	place, state := placeOf(im, l.id), im.Partition(l.id)
+	place, state := tiering.PlaceOf(im, l.id), im.Partition(l.id)
 	if place.Prefix == "" || state == nil {
 		return nil
 	}
@@ -265,7 +207,7 @@ func (l *local) tierFacts() *tierFacts {
 		Log:      tierLog{l}, Start: start, End: l.log.LogEnd(), IsChanging: l.changing != nil,
 		HighWatermark: l.replica.HighWatermark(), LastStable: l.replica.LastStable(),
 	}}
-	f.store, f.Store = l.plane.tier.storeState()
+	f.store, f.Store = l.plane.remote.State()
 
 	writer, isElected := l.leaderOf(im)
 	switch {

@@ -11,6 +11,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/telemetry"
 	"github.com/ister-mq/ister/broker/internal/tier"
 	"github.com/ister-mq/ister/broker/internal/tiering"
+	"github.com/ister-mq/ister/internal/leaf/parallel"
 	"github.com/ister-mq/ister/internal/leaf/xslices"
 )
 
@@ -31,7 +32,8 @@ func (l *local) noteIfDamaged(place tier.Place, err error) {
 
 // stillHolds reports whether what was found by a head is true of the newest.
 func stillHolds(im *metadata.Image, id model.Partition, place tier.Place, faults ...tier.Fault) bool {
-	return placeOf(im, id).StillHas(place, xslices.Map(faults, func(f tier.Fault) tiering.Fault { return f.Fault })...)
+	found := xslices.Map(faults, func(f tier.Fault) tiering.Fault { return f.Fault })
+	return tiering.PlaceOf(im, id).StillHas(place, found...)
 }
 
 // noteFaults notes the first fault that still holds.
@@ -42,6 +44,17 @@ func (l *local) noteFaults(place tier.Place, faults []tier.Fault) {
 			return
 		}
 	}
+}
+
+// auditReplicas audits each replica whose head is known, for as long as the store works.
+func (nt *Tiering) auditReplicas(s *tier.Store) {
+	locals := nt.host.snapshot()
+	parallel.Each(tierWorkersMax, len(locals), func(i int) {
+		place := tiering.PlaceOf(nt.control.Image(), locals[i].id)
+		if place.Head != nil && !place.Head.Unsure && nt.remote.Reached() == s {
+			_ = locals[i].audit(nt.ctx, s, place) // The store's status has the error.
+		}
+	})
 }
 
 // audit compares a listing of the store with the partition's head, and writes again what this replica can.
@@ -120,9 +133,7 @@ func (l *local) yield(holder model.NodeID) error {
 }
 
 // DamagedInStore lists the partitions led here of which the store lacks records.
-func (p *Plane) DamagedInStore() []tier.Damage { return p.tier.damagedInStore() }
-
-func (nt *nodeTier) damagedInStore() []tier.Damage {
+func (nt *Tiering) DamagedInStore() []tier.Damage {
 	var out []tier.Damage
 	for _, l := range nt.host.snapshot() {
 		if !l.leads.Load() || l.settings.Load().tiering == nil {
@@ -149,19 +160,13 @@ func (l *local) ledDamage(f *tierFacts) (d *tier.Damage) {
 const checksMax = 3
 
 // CheckStored compares the store with a partition's head, on any node. An error means that it could not find out.
-func (p *Plane) CheckStored(
-	ctx context.Context, id model.Partition, from model.Offset, bytesMax int64, isDeep bool,
-) (tier.Checked, error) {
-	return p.tier.checkStored(ctx, id, from, bytesMax, isDeep)
-}
-
-func (nt *nodeTier) checkStored(
+func (nt *Tiering) CheckStored(
 	ctx context.Context, id model.Partition, from model.Offset, bytesMax int64, isDeep bool,
 ) (tier.Checked, error) {
 	check := tier.Check{From: from, IsDeep: isDeep, BytesMax: bytesMax}
 	l := nt.host.local(id)
 	for range checksMax {
-		place, s := placeOf(nt.control.Image(), id), nt.store.Load()
+		place, s := tiering.PlaceOf(nt.control.Image(), id), nt.remote.Opened()
 		if place.Head == nil {
 			return tier.Checked{From: from, To: from}, nil
 		}

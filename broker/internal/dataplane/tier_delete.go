@@ -13,7 +13,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/tiering"
 )
 
-// All that tiering deletes is deleted here: local records, objects, and records for clients by raising a head. A test
+// All records that tiering deletes are deleted here: on the disk, in objects, and for clients by raising a head. A test
 // in cmd/internal/archtest keeps other files from doing so. This file decides nothing. It carries out what package
 // tiering says, and asks again once it owns a log, since the facts may have changed during a request (decision 71).
 
@@ -120,12 +120,12 @@ func (l *local) sweep(s *tier.Store, a tiering.Sweep) tiering.Outcome {
 }
 
 // cleanUp deletes the objects that leaders here have replaced and, on the controller, those of deleted topics.
-func (nt *nodeTier) cleanUp() {
+func (nt *Tiering) cleanUp() {
 	if nt.host.holdsPurge() {
 		return
 	}
-	s, state := nt.storeState()
-	facts := tiering.NodeFacts{Store: state, IsController: nt.isController()}
+	s, state := nt.remote.State()
+	facts := tiering.NodeFacts{Store: state, IsController: nt.remote.IsController()}
 	if t := nt.control.Image().Tier; t != nil {
 		facts.Purges = t.Purges
 	}
@@ -151,18 +151,4 @@ func (nt *nodeTier) cleanUp() {
 		nt.rules.Done(cleanup, out, time.Now())
 		nt.mu.Unlock()
 	}
-}
-
-// beginPurge records the command of a person to delete objects that the metadata does not know.
-func (nt *nodeTier) beginPurge(ctx context.Context, prefix string, isDryRun bool) error {
-	_, err := nt.control.Propose(ctx, &metadata.PurgeFromStore{Prefix: prefix, ValidateOnly: isDryRun})
-	return err
-}
-
-// forgetPurged takes a topic that is being purged out of the catalog at once, so that no restore brings it back.
-func (nt *nodeTier) forgetPurged(s *tier.Store, catalog tier.Catalog, prefix string) error {
-	if !nt.control.Image().Tier.IsPurged(prefix) {
-		return nil
-	}
-	return s.Forget(nt.ctx, catalog, prefix)
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/record"
+	"github.com/ister-mq/ister/broker/internal/remote"
 	"github.com/ister-mq/ister/internal/objectstore"
 )
 
@@ -68,7 +69,7 @@ func newTieredCluster(t *testing.T, nodes ...model.NodeID) (*cluster, *watchedSt
 	c := newCluster(t, len(nodes), func(cfg *Config) {
 		quickRounds(cfg)
 		cfg.RetiredGrace = 20 * time.Millisecond
-		cfg.Remote = Remote{
+		cfg.Remote = remote.Config{
 			Location: location, ChunkBytes: 4096, Memory: memory.New(16 << 20),
 			Open: func(string) (objectstore.Store, error) { return store, nil },
 		}

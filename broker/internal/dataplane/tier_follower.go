@@ -61,7 +61,7 @@ func (l *local) releaseFollowers() {
 
 // mayBeLastCopy reports that the store cannot be counted on.
 func (l *local) mayBeLastCopy() (mayBe bool) {
-	_, state := l.plane.tier.storeState()
+	_, state := l.plane.remote.State()
 	l.withRules(func(r *tiering.Replica) { mayBe = r.MayBeLastCopy(l.head(), state) })
 	return mayBe
 }

@@ -22,15 +22,10 @@ const (
 	replicasPerRound = 1000
 )
 
-// pace returns the interval of a loop: the shorter of most and Config.RetentionInterval, but at least one tick.
-func (nt *nodeTier) pace(most time.Duration) time.Duration {
-	return max(min(nt.retentionInterval, most), tickInterval)
-}
-
 // tierLoop asks the rules what each tiered replica and the node have to do, and starts that. It never waits for the
 // store. Every round has the uploads of the leaders that have a backlog, and a full round has all lanes of all tiered
 // replicas, since the rules also depend on the store and on its clock.
-func (nt *nodeTier) tierLoop() {
+func (nt *Tiering) tierLoop() {
 	workers := map[tiering.Lanes]chan struct{}{
 		tiering.DropLane:      make(chan struct{}, tierWorkersMax),
 		tiering.VouchLane:     make(chan struct{}, tierWorkersMax),
@@ -39,8 +34,8 @@ func (nt *nodeTier) tierLoop() {
 	}
 	var tiered replicaSet
 	var isCleaning atomic.Bool
-	tick, rested := nt.pace(tierInterval), 0
-	ticksPerRound := int(nt.pace(2*tierInterval) / tick)
+	tick, rested := nt.remote.Interval(tierInterval), 0
+	ticksPerRound := int(nt.remote.Interval(2*tierInterval) / tick)
 	for now := range sleep.Every(nt.ctx, tick) {
 		locals := nt.host.changed(&nt.uploads)
 		for _, l := range locals {
@@ -150,11 +145,11 @@ func (r *tierRound) addLeader(l *local, f *tierFacts) {
 	}
 }
 
-func (nt *nodeTier) endRound(round *tierRound, now time.Time) {
+func (nt *Tiering) endRound(round *tierRound, now time.Time) {
 	nt.mu.Lock()
 	nt.rules.CutTails(round.idle, now)
 	nt.mu.Unlock()
-	if s := nt.store.Load(); s != nil {
+	if s := nt.remote.Opened(); s != nil {
 		nt.metrics.RemoteCache.Set(float64(s.Tidy(now)))
 	}
 	if round.isFull() {

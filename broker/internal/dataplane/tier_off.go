@@ -11,6 +11,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/peer"
 	"github.com/ister-mq/ister/broker/internal/tiering"
+	"github.com/ister-mq/ister/internal/leaf/parallel"
 	"github.com/ister-mq/ister/internal/leaf/sleep"
 )
 
@@ -39,7 +40,7 @@ type agreement struct {
 	purges string
 }
 
-func (nt *nodeTier) agreeLoop() {
+func (nt *Tiering) agreeLoop() {
 	agreed := map[*local]agreement{}
 	var seen *metadata.Image
 	var left map[model.TopicID]bool
@@ -71,7 +72,7 @@ func (nt *nodeTier) agreeLoop() {
 }
 
 // agreeOnStarts returns the replicas whose log start holds whichever replica leads next.
-func (nt *nodeTier) agreeOnStarts(im *metadata.Image, self model.NodeID, due map[*local]agreement) (done []*local) {
+func (nt *Tiering) agreeOnStarts(im *metadata.Image, self model.NodeID, due map[*local]agreement) (done []*local) {
 	locals := slices.SortedFunc(maps.Keys(due), func(a, b *local) int { return a.id.Compare(b.id) })
 	asked := map[model.NodeID][]model.Partition{}
 	for _, l := range locals {
@@ -103,7 +104,7 @@ func (nt *nodeTier) agreeOnStarts(im *metadata.Image, self model.NodeID, due map
 		}
 	}
 	isDone := make([]bool, len(locals))
-	forEach(openParallel, len(locals), func(i int) {
+	parallel.Each(openParallel, len(locals), func(i int) {
 		l := locals[i]
 		log, _ := l.committed()
 		isDone[i] = log != nil && !isOpen[l.id]
@@ -154,7 +155,7 @@ func (l *local) isAheadAt(start model.Offset) bool {
 }
 
 // answerStarts gives the log start of each replica, or 0 where the store has the records before it.
-func (nt *nodeTier) answerStarts(_ context.Context, _ peer.Identity, body json.RawMessage) (any, error) {
+func (nt *Tiering) answerStarts(_ context.Context, _ peer.Identity, body json.RawMessage) (any, error) {
 	var q startsQuestion
 	if err := json.Unmarshal(body, &q); err != nil {
 		return nil, err

@@ -10,8 +10,11 @@ import (
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/refusal"
+	"github.com/ister-mq/ister/broker/internal/remote"
 	"github.com/ister-mq/ister/broker/internal/segment"
 	"github.com/ister-mq/ister/broker/internal/tier"
+	"github.com/ister-mq/ister/broker/internal/tiering"
+	"github.com/ister-mq/ister/internal/leaf/parallel"
 	"github.com/ister-mq/ister/internal/recordage"
 )
 
@@ -25,10 +28,7 @@ const (
 	storeWaitMax = 5 * time.Second
 )
 
-var (
-	errNotOpen   = errors.New("this broker has not opened it")
-	errNotListed = errors.New("the leader has yet to look for them there")
-)
+var errNotListed = errors.New("the leader has yet to look for them there")
 
 // errStore is the refusal for records that the store does not give now. Its cause may name paths and hosts, and is for
 // the node's log and for health.
@@ -54,10 +54,10 @@ func isStored(head *metadata.Head, off model.Offset) bool {
 
 // readStored reads records below the local start into a result.
 func (l *local) readStored(request *dataapi.FetchRequest, place tier.Place, want tier.Want, result *dataapi.FetchResult, out *fetched) error {
-	s := l.plane.tier.store.Load()
+	s := l.plane.remote.Opened()
 	switch {
 	case s == nil:
-		return errNotOpen
+		return remote.ErrNotOpen
 	case want.From >= place.Head.End || place.Head.Unsure:
 		return errNotListed
 	case out.short > 0:
@@ -106,11 +106,8 @@ func (f *fetched) isLoading() bool {
 	return false
 }
 
-// storeReadsMax bounds the partitions for which one request reads the store at a time.
-const storeReadsMax = 32
-
 // eachQuery answers the queries of a request. Those that may wait for the store run in parallel.
-func (nt *nodeTier) eachQuery(n int, id func(int) model.Partition, answer func(int)) {
+func (nt *Tiering) eachQuery(n int, id func(int) model.Partition, answer func(int)) {
 	var stored []int
 	im := nt.control.Image()
 	for i := range n {
@@ -121,7 +118,7 @@ func (nt *nodeTier) eachQuery(n int, id func(int) model.Partition, answer func(i
 		}
 	}
 	if len(stored) > 0 {
-		forEach(storeReadsMax, len(stored), func(i int) { answer(stored[i]) })
+		parallel.Each(remote.ReadsMax, len(stored), func(i int) { answer(stored[i]) })
 	}
 }
 
@@ -133,7 +130,7 @@ func (l *local) storedEpochs(ctx context.Context, deadline time.Time) (epochs ti
 		return epochs
 	}
 	start := log.LogStart()
-	s, place := l.plane.tier.reachedStore(), placeOf(l.plane.control.Image(), l.id)
+	s, place := l.plane.remote.Reached(), tiering.PlaceOf(l.plane.control.Image(), l.id)
 	if s != nil && isStored(place.Head, start-1) && place.Head.Start < start {
 		ctx, cancel := context.WithDeadline(ctx, deadline)
 		defer cancel()
@@ -173,9 +170,9 @@ func (l *local) storedForTime(ctx context.Context, place tier.Place, timestamp, 
 	if place.Head.MaxTimestamp < least {
 		return nil, least, nil
 	}
-	s := l.plane.tier.store.Load()
+	s := l.plane.remote.Opened()
 	if s == nil || place.Head.Unsure {
-		return nil, 0, errStore(l.id, errNotOpen)
+		return nil, 0, errStore(l.id, remote.ErrNotOpen)
 	}
 	ctx, cancel := context.WithTimeout(ctx, storeWaitMax)
 	defer cancel()
@@ -196,8 +193,8 @@ func (l *local) storedForTime(ctx context.Context, place tier.Place, timestamp, 
 // ages lists how old all records of a partition are. Those in a store that fails count as old as the oldest local ones.
 func (l *local) ages(ctx context.Context, log *segment.Log) recordage.Ages {
 	ages, start := log.Ages(), log.LogStart()
-	im, s := l.plane.control.Image(), l.plane.tier.reachedStore()
-	place := placeOf(im, l.id)
+	im, s := l.plane.control.Image(), l.plane.remote.Reached()
+	place := tiering.PlaceOf(im, l.id)
 	if s == nil || place.Head == nil || place.Head.Start >= start {
 		return ages
 	}

@@ -7,13 +7,14 @@ import (
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/refusal"
+	"github.com/ister-mq/ister/broker/internal/remote"
 	"github.com/ister-mq/ister/broker/internal/telemetry"
 	"github.com/ister-mq/ister/broker/internal/tier"
 	"github.com/ister-mq/ister/broker/internal/tiering"
 )
 
 // commit proposes a change of a head, and waits until the image here has it.
-func (nt *nodeTier) commit(
+func (nt *Tiering) commit(
 	ctx context.Context, id model.Partition, cmd metadata.Command, has func(*metadata.Head) bool,
 ) error {
 	ctx, cancel := context.WithTimeout(ctx, proposeTimeout)
@@ -90,7 +91,7 @@ func (l *local) commitChange(f *tierFacts, change *tier.Change, err error) tieri
 // findHead commits the newest manifest in the store, for a head that may be older.
 func (l *local) findHead(f *tierFacts, a tiering.Find) error {
 	p, s := l.plane, f.store
-	d, err := description(p.ctx, s, p.control.Image().TopicPrefix(l.id.Topic))
+	d, err := remote.Description(p.ctx, s, p.control.Image().TopicPrefix(l.id.Topic))
 	if err != nil && !errors.Is(err, tier.ErrDamaged) { // The manifests have to do without one.
 		return err
 	}
@@ -98,7 +99,7 @@ func (l *local) findHead(f *tierFacts, a tiering.Find) error {
 	if a.TrustsLogEpoch {
 		how.Epoch = f.log.LastEpoch()
 	}
-	newest, err := p.tier.newestHead(p.ctx, s, a.Place, d, int(l.id.Index), how)
+	newest, err := p.remote.NewestHead(p.ctx, s, a.Place, d, int(l.id.Index), how)
 	if err != nil || newest == *a.Head && !newest.Unsure {
 		return err
 	}

@@ -15,13 +15,26 @@ import (
 // about 50 bytes each.
 const compareKeysMax = 4_000_000
 
+// Verifier reads the replicas of a node, to compare them with those of other nodes and to notice lost files.
+type Verifier struct {
+	host verifyHost
+	all  *replicaSet     // only read
+	ctx  context.Context // ends when the plane begins to close
+}
+
+// verifyHost lists the methods of Plane that Verifier calls.
+type verifyHost interface {
+	local(id model.Partition) *local
+	LogOf(id model.Partition) *segment.Log
+}
+
 // Extents say how far the replicas here reach. One that this node does not have is
 // listed with a fault, since the metadata says that it should.
-func (p *Plane) Extents(ids []model.Partition) []verify.Extent {
+func (v *Verifier) Extents(ids []model.Partition) []verify.Extent {
 	out := make([]verify.Extent, 0, len(ids))
 	for _, id := range ids {
 		e := verify.Extent{Partition: id, Fault: verify.NotOpen}
-		if l := p.local(id); l != nil {
+		if l := v.host.local(id); l != nil {
 			l.checkFiles()
 			l.mu.Lock()
 			switch {
@@ -46,14 +59,14 @@ func (p *Plane) Extents(ids []model.Partition) []verify.Extent {
 
 // Sums answers questions about the replicas here, one after the other, and leaves out
 // what it does not get to before ctx ends.
-func (p *Plane) Sums(ctx context.Context, questions []verify.Question) []verify.Answer {
+func (v *Verifier) Sums(ctx context.Context, questions []verify.Question) []verify.Answer {
 	var out []verify.Answer
 	for _, q := range questions {
-		if ctx.Err() != nil || p.ctx.Err() != nil {
+		if ctx.Err() != nil || v.ctx.Err() != nil {
 			break
 		}
 		a := verify.Answer{Partition: q.Partition}
-		if log := p.LogOf(q.Partition); log == nil {
+		if log := v.host.LogOf(q.Partition); log == nil {
 			a.Fault = verify.NotOpen
 		} else {
 			var err error
@@ -68,7 +81,7 @@ func (p *Plane) Sums(ctx context.Context, questions []verify.Question) []verify.
 				a.Unable = err.Error()
 			case err != nil:
 				a.Fault = err.Error()
-				if l := p.local(q.Partition); l != nil && isDamage(err) {
+				if l := v.host.local(q.Partition); l != nil && isDamage(err) {
 					_ = l.readError(err) // as for any reader: a copy with a twin is made anew
 				}
 			}

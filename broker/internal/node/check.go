@@ -39,18 +39,20 @@ func answerPing(context.Context, peer.Identity, json.RawMessage) (any, error) { 
 func (b *backend) CheckBroker(ctx context.Context) adminapi.BrokerCheck {
 	n := b.n
 	check := adminapi.BrokerCheck{
-		Findings:     slices.Concat(n.fileFindings(), n.data.Findings(), n.connectionFindings(), n.control.Findings()),
+		Findings: slices.Concat(
+			n.fileFindings(), n.data.Checks().Findings(), n.connectionFindings(), n.control.Findings(),
+		),
 		Listeners:    n.describeListeners(),
 		Machine:      n.cfg.Machine,
 		ReserveBytes: n.cfg.DiskReserveBytes,
 		// Health compares the syncs of brokers by their ages, so they are read before anything that waits.
-		SlowestSyncs: n.data.SlowestSyncs(),
+		SlowestSyncs: n.data.Checks().SlowestSyncs(),
 		Links:        n.links(),
 		RoundTrips:   n.roundTrips(ctx),
 	}
 	check.Findings = append(check.Findings, n.control.ForkFindings()...)
-	check.IsDiskFull, check.DiskSteps = n.data.DiskCheck()
-	check.SyncTime, check.SchedulingDelay = n.data.Pace()
+	check.IsDiskFull, check.DiskSteps = n.data.Checks().DiskCheck()
+	check.SyncTime, check.SchedulingDelay = n.data.Checks().Pace()
 	return check
 }
 

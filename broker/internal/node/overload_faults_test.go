@@ -288,7 +288,7 @@ func TestSlowFollowerIsJudgedByTheOthersAndByTheLoad(t *testing.T) {
 				c.narrow(leader, 0, c.others(leader)...)
 				c.awaitNothingInFlight()
 				eventually(t, "the follower is in sync, and health says nothing", func() bool {
-					return c.isInSync(slow, "flood") && len(leader.data.Findings()) == 0
+					return c.isInSync(slow, "flood") && len(leader.data.Checks().Findings()) == 0
 				})
 			})
 		})

@@ -97,7 +97,7 @@ func TestOverloadSlowsOnlyThoseWhoCauseIt(t *testing.T) {
 					p.reset()
 				}
 				c.wait(measured)
-				report, findings := leader.data.Admitter().Saturation(), leader.data.Findings()
+				report, findings := leader.data.Admitter().Saturation(), leader.data.Checks().Findings()
 				stop()
 
 				if after := c.standing(); after != before {
@@ -129,7 +129,7 @@ func TestOverloadSlowsOnlyThoseWhoCauseIt(t *testing.T) {
 				}
 				c.narrow(leader, 0, c.others(leader)...)
 				c.awaitNothingInFlight()
-				eventually(t, "the finding is gone", func() bool { return len(leader.data.Findings()) == 0 })
+				eventually(t, "the finding is gone", func() bool { return len(leader.data.Checks().Findings()) == 0 })
 			})
 		})
 	}

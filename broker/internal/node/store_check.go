@@ -10,9 +10,11 @@ import (
 	"time"
 
 	"github.com/ister-mq/ister/broker/internal/adminapi"
+	"github.com/ister-mq/ister/broker/internal/dataplane"
 	"github.com/ister-mq/ister/broker/internal/membership"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/refusal"
+	"github.com/ister-mq/ister/broker/internal/remote"
 	"github.com/ister-mq/ister/broker/internal/tier"
 )
 
@@ -35,8 +37,9 @@ const (
 func init() {
 	onStart(func(n *Node) (stop func()) {
 		checker := &storeChecker{
-			store: n.data, name: func(id model.Partition) string { return n.Image().PartitionName(id) },
-			runs: map[model.NodeID]*storeRun{},
+			store: n.tieredStorage(),
+			name:  func(id model.Partition) string { return n.Image().PartitionName(id) },
+			runs:  map[model.NodeID]*storeRun{},
 		}
 		checker.ctx, checker.cancel = context.WithCancel(n.ctx)
 		n.control.SetStoreCheck(func(ctx context.Context, node model.NodeID) *membership.StoreCheck {
@@ -53,6 +56,14 @@ type checkedStore interface {
 		ctx context.Context, id model.Partition, from model.Offset, bytesMax int64, isDeep bool,
 	) (tier.Checked, error)
 }
+
+// tieredStorage implements checkedStore.
+type tieredStorage struct {
+	*remote.Manager
+	*dataplane.Tiering
+}
+
+func (n *Node) tieredStorage() tieredStorage { return tieredStorage{n.data.Remote(), n.data.Tiering()} }
 
 // storeChecker compares listings of the remote store with manifests, one run at a time for each node.
 type storeChecker struct {
@@ -197,15 +208,15 @@ func eachAtOnce(n int, work func(i int)) {
 
 // StoreState implements adminapi.RemoteStore.
 func (b *backend) StoreState() (adminapi.StoreState, bool) {
-	status, hasStore := b.n.data.StoreStatus()
+	status, hasStore := b.n.data.Remote().StoreStatus()
 	if !hasStore {
 		return adminapi.StoreState{}, false
 	}
 	backlog := b.Backlog(status.FailingFor)
 	out := adminapi.StoreState{
-		Status: status, Damaged: b.n.data.DamagedInStore(), Unknown: b.n.data.UnknownInStore(),
+		Status: status, Damaged: b.n.data.Tiering().DamagedInStore(), Unknown: b.n.data.Remote().UnknownInStore(),
 		PendingBytes: backlog.Bytes, PendingBytesPerSecond: backlog.BytesPerSecond,
-		LacksAudit: b.n.data.LacksAudit(), Undescribed: b.n.data.CheckOrphans(),
+		LacksAudit: b.n.data.Remote().LacksAudit(), Undescribed: b.n.data.Remote().CheckOrphans(),
 	}
 	for prefix, age := range backlog.Purges {
 		if age > 2*b.n.cfg.RetiredGrace+purgeOverdue {
@@ -217,11 +228,13 @@ func (b *backend) StoreState() (adminapi.StoreState, bool) {
 }
 
 // AuditStore implements adminapi.RemoteStore.
-func (b *backend) AuditStore(ctx context.Context) (isRunning bool) { return b.n.data.AuditStore(ctx) }
+func (b *backend) AuditStore(ctx context.Context) (isRunning bool) {
+	return b.n.data.Remote().AuditStore(ctx)
+}
 
 // VisitStore implements adminapi.RemoteStore.
 func (b *backend) VisitStore(ctx context.Context, location string) (adminapi.StoreVisit, error) {
-	visit, err := b.n.data.VisitStore(ctx, location)
+	visit, err := b.n.data.Remote().VisitStore(ctx, location)
 	if err != nil {
 		return nil, err
 	}

@@ -5,17 +5,17 @@ import (
 	"fmt"
 	"sync"
 
-	"github.com/ister-mq/ister/broker/internal/dataplane"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/refusal"
 	"github.com/ister-mq/ister/broker/internal/registry"
+	"github.com/ister-mq/ister/broker/internal/remote"
 	"github.com/ister-mq/ister/internal/schema"
 )
 
 // storeVisit is a visit whose restores keep the meaning of schema ids. The store has no schemas.
 type storeVisit struct {
-	*dataplane.StoreVisit
+	*remote.StoreVisit
 	n *Node
 }
 
@@ -23,7 +23,7 @@ type storeVisit struct {
 func (v storeVisit) Restore(
 	ctx context.Context, prefix string, name *model.TopicName, isDryRun bool,
 ) (*metadata.Topic, []metadata.Head, error) {
-	return v.StoreVisit.Restore(ctx, prefix, name, isDryRun, func(t dataplane.StoredRecords) error {
+	return v.StoreVisit.Restore(ctx, prefix, name, isDryRun, func(t remote.StoredRecords) error {
 		// The values of ctx would put the request's receipt on the creation of the registry's topic.
 		bare, cancel := context.WithCancel(context.Background())
 		defer cancel()
@@ -34,7 +34,7 @@ func (v storeVisit) Restore(
 
 // secureSchemaIDs runs before a topic is restored. It moves the registry to a range of ids of this cluster's own, which
 // covers the records that are not read. It refuses the topic if a sample of its records would be decoded wrongly.
-func (v storeVisit) secureSchemaIDs(ctx context.Context, t dataplane.StoredRecords, isDryRun bool) error {
+func (v storeVisit) secureSchemaIDs(ctx context.Context, t remote.StoredRecords, isDryRun bool) error {
 	next := registry.FirstIDAfterRestore(v.n.control.Image().Cluster)
 	reserve := func() error {
 		if isDryRun {

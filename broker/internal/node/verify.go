@@ -35,7 +35,7 @@ const (
 func (n *Node) handleVerify() {
 	n.handleVerifyStored()
 	n.endpoint.Handle(extentsCall, peer.MembersOnly, peer.Decoded(func(_ context.Context, _ peer.Identity, ids []model.Partition) (any, error) {
-		return n.data.Extents(ids), nil
+		return n.data.Verifier().Extents(ids), nil
 	}))
 	n.endpoint.Handle(sumsCall, peer.MembersOnly, peer.Decoded(func(ctx context.Context, _ peer.Identity, questions []verify.Question) (any, error) {
 		for _, q := range questions {
@@ -45,7 +45,7 @@ func (n *Node) handleVerify() {
 		}
 		ctx, cancel := context.WithTimeout(ctx, sumsTimeout)
 		defer cancel()
-		return n.data.Sums(ctx, questions), nil
+		return n.data.Verifier().Sums(ctx, questions), nil
 	}))
 }
 
@@ -139,12 +139,15 @@ func (b *backend) extents(ctx context.Context, im *metadata.Image, ids []model.P
 		}
 	}
 	return gather(ctx, b, im, extentsTimeout, extentsCall, held,
-		func(_ context.Context, ids []model.Partition) []verify.Extent { return b.n.data.Extents(ids) },
+		func(_ context.Context, ids []model.Partition) []verify.Extent {
+			return b.n.data.Verifier().Extents(ids)
+		},
 		func(e verify.Extent) model.Partition { return e.Partition })
 }
 
 func (b *backend) sums(ctx context.Context, im *metadata.Image, questions map[model.NodeID][]verify.Question) map[model.Partition]map[model.NodeID]verify.Answer {
-	return gather(ctx, b, im, sumsTimeout, sumsCall, questions, b.n.data.Sums, func(a verify.Answer) model.Partition { return a.Partition })
+	return gather(ctx, b, im, sumsTimeout, sumsCall, questions, b.n.data.Verifier().Sums,
+		func(a verify.Answer) model.Partition { return a.Partition })
 }
 
 // gather asks each node its own list, this one directly, and returns the answers by partition

@@ -35,7 +35,7 @@ func (n *Node) readStored(ctx context.Context, questions []storedQuestion) []ver
 	out := make([]verify.Stored, len(questions))
 	eachAtOnce(len(questions), func(i int) {
 		q := questions[i]
-		checked, err := checkStored(ctx, n.data, q.Partition, q.From, true)
+		checked, err := checkStored(ctx, n.tieredStorage(), q.Partition, q.From, true)
 		if err != nil {
 			out[i] = verify.UnknownStored(q.Partition, err.Error())
 			return

@@ -42,6 +42,11 @@ type Place struct {
 	Head *metadata.Head
 }
 
+// PlaceOf returns the place of a partition in an image.
+func PlaceOf(im *metadata.Image, id model.Partition) Place {
+	return Place{Prefix: im.StorePrefix(id), Head: im.Head(id)}
+}
+
 // isSure reports a head that the store cannot be ahead of.
 func (p Place) isSure() bool { return p.Head != nil && !p.Head.Unsure }
 

@@ -30,7 +30,7 @@ var layers = [][]string{
 	{"github.com/ister-mq/ister", "internal/leaf/certs", "internal/recordage", "internal/leaf/flagname", "internal/leaf/memlimit", "internal/leaf/platform", "internal/leaf/text"}, // skills, for the binaries
 	{"internal/leaf/changenote", "internal/leaf/cleartext", "internal/leaf/practice", "internal/leaf/room"},
 	{"internal/leaf/advice", "internal/leaf/invocation", "internal/leaf/probe", "internal/leaf/knownsettings", "internal/leaf/timeleft"},
-	{"internal/leaf/atomicfile", "internal/leaf/sleep", "scenarios/internal/intern", "scenarios/internal/same", "scenarios/internal/nemesis", "internal/testkit/testissuer"},
+	{"internal/leaf/atomicfile", "internal/leaf/sleep", "internal/leaf/parallel", "scenarios/internal/intern", "scenarios/internal/same", "scenarios/internal/nemesis", "internal/testkit/testissuer"},
 	{"internal/objectstore", "internal/testkit/s3test", "internal/testkit/testwait", "internal/runfile", "scenarios/internal/children", "scenarios/internal/secret", "internal/schema", "internal/clientauth"},
 	{"internal/kafkalogin", "internal/testkit/securedkafka"},
 	{"broker/internal/model", "admin/adminv1", "scenarios/internal/history", "setups", "internal/testkit/chromium", "internal/leaf/spelling", "internal/leaf/awake"},
@@ -52,6 +52,7 @@ var layers = [][]string{
 	// adapters that the planes use
 	{"broker/internal/quorum", "broker/internal/peer", "broker/internal/telemetry"},
 	// planes
+	{"broker/internal/remote"},
 	{"broker/internal/controlplane", "broker/internal/dataplane", "broker/internal/statemachine"},
 	// adapters that serve clients
 	{"broker/internal/kafka", "broker/internal/adminapi"},

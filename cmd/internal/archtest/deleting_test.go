@@ -15,14 +15,22 @@ import (
 var deleters = map[string]struct {
 	file  string
 	names []string
+	// elsewhere are names that no file of the package may use.
+	elsewhere []string
 }{
-	"broker/internal/dataplane": {"tier_delete.go", []string{
-		"DropLocal", "RestartAt", // of a replica
-		"Delete", "Sweep", "Purge", "Forget", // of the store
-		"RaiseHead", "PurgeFromStore",
-	}},
-	"broker/internal/tier": {"sweep.go", []string{"Delete", "Forget", "delete", "removeFolder"}},
+	"broker/internal/dataplane": {"tier_delete.go", deletingRecords, deletingTopics},
+	"broker/internal/remote":    {"delete.go", deletingTopics, deletingRecords},
+	"broker/internal/tier":      {"sweep.go", []string{"Delete", "Forget", "delete", "removeFolder"}, nil},
 }
+
+var (
+	deletingRecords = []string{
+		"DropLocal", "RestartAt", // of a replica
+		"Delete", "Sweep", "Purge", // of the store
+		"RaiseHead",
+	}
+	deletingTopics = []string{"Forget", "PurgeFromStore"}
+)
 
 // deletingLogs are what the files of tiering must not use either, since they delete without asking its rules.
 var deletingLogs = []string{"DeleteTo", "TruncateTo", "ResetTo", "ResetToCopy", "Remove", "RemoveAll"}
@@ -42,6 +50,11 @@ func TestOneFileDeletesForTiering(t *testing.T) {
 						p.ImportPath, file, name, only.file)
 				case file == only.file && !slices.Contains(used, name):
 					t.Errorf("%s/%s does not use %s: put its new name into deleters", p.ImportPath, file, name)
+				}
+			}
+			for _, name := range only.elsewhere {
+				if slices.Contains(used, name) {
+					t.Errorf("%s/%s uses %s, which another package does: see deleters", p.ImportPath, file, name)
 				}
 			}
 			for _, name := range deletingLogs {

@@ -13,6 +13,7 @@ var mutatedFiles = []string{
 	"broker/internal/dataplane/deletion.go",
 	"broker/internal/dataplane/retention.go",
 	"broker/internal/dataplane/tier_delete.go",
+	"broker/internal/remote/delete.go",
 	"broker/internal/tiering/disk.go",
 	"broker/internal/tiering/garbage.go",
 	"broker/internal/tiering/retention.go",

@@ -1,4 +1,4 @@
-package dataplane
+package remote
 
 import (
 	"context"
@@ -15,13 +15,12 @@ import (
 // 4, or just before the cluster stopped, or its purge had begun. That the metadata lacks it is no order to delete. So
 // health names such objects, and a person has them purged.
 
-func init() {
-	checks = append(checks, func(c *selfChecks) refusal.Findings { return c.tier.checkOrphans() })
-}
+// topicsNamed bounds the findings. The other topics follow once those are purged.
+const topicsNamed = 10
 
 // findOrphans lists the prefixes of topics that have objects but no description, and that the metadata lacks. It
 // finds none unless this node is the controller.
-func (nt *nodeTier) findOrphans(ctx context.Context, s *tier.Store) ([]string, error) {
+func (nt *Manager) findOrphans(ctx context.Context, s *tier.Store) ([]string, error) {
 	if !nt.auditsTopics() {
 		return nil, nil
 	}
@@ -66,9 +65,7 @@ func withoutKnown(prefixes []string, im *metadata.Image) []string {
 }
 
 // CheckOrphans names the objects without a description that the latest audit has found.
-func (p *Plane) CheckOrphans() (found refusal.Findings) { return p.tier.checkOrphans() }
-
-func (nt *nodeTier) checkOrphans() (found refusal.Findings) {
+func (nt *Manager) CheckOrphans() (found refusal.Findings) {
 	a, im := &nt.audits, nt.control.Image()
 	a.mu.Lock()
 	defer a.mu.Unlock()

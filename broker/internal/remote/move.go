@@ -1,4 +1,4 @@
-package dataplane
+package remote
 
 import (
 	"context"
@@ -10,6 +10,8 @@ import (
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/peer"
 	"github.com/ister-mq/ister/broker/internal/tier"
+	"github.com/ister-mq/ister/broker/internal/tiering"
+	"github.com/ister-mq/ister/internal/leaf/parallel"
 )
 
 // A node whose location is not the cluster's may see the cluster's store by another path, or a copy of it: both have
@@ -31,7 +33,7 @@ type sight struct {
 var errUnproven = errors.New("the broker has yet to find out whether the others see the same store")
 
 // prove returns nil if this node may use the store at its own location, which differs from the cluster's.
-func (nt *nodeTier) prove(ctx context.Context, im *metadata.Image, r *reaching, s *tier.Store) (err error) {
+func (nt *Manager) prove(ctx context.Context, im *metadata.Image, r *reaching, s *tier.Store) (err error) {
 	if r.claim == "" {
 		if r.claim, err = nt.claim(ctx, im, s); err != nil {
 			return err
@@ -47,7 +49,7 @@ func (nt *nodeTier) prove(ctx context.Context, im *metadata.Image, r *reaching, 
 		case !n.Levels.Read(metadata.Level4):
 			hasOldBuild = hasOldBuild || !n.Fenced
 		// A fenced node is asked too, since it may be starting. It need not answer.
-		case nt.host.call(ctx, n.ID, methodSees, r.claim, &seen) != nil && !n.Fenced, seen.IsUndecided:
+		case nt.host.Call(ctx, n.ID, methodSees, r.claim, &seen) != nil && !n.Fenced, seen.IsUndecided:
 			unanswered = fmt.Errorf("%w: broker %d, or its store, does not answer", errUnproven, n.ID)
 		case seen.HasMarker:
 			r.proven = im.Tier.Token
@@ -76,15 +78,15 @@ func (nt *nodeTier) prove(ctx context.Context, im *metadata.Image, r *reaching, 
 
 // checkCopy fails unless a store has the manifest of every head. A copy that was made while brokers ran lacks the
 // newest, and must not replace the original. Single chunks are left to audits, since the original may lack them too.
-func (nt *nodeTier) checkCopy(ctx context.Context, im *metadata.Image, s *tier.Store) error {
+func (nt *Manager) checkCopy(ctx context.Context, im *metadata.Image, s *tier.Store) error {
 	var places []tier.Place
 	for _, state := range im.SortedPartitions() {
-		if place := placeOf(im, state.ID); place.Head != nil && !place.Head.IsEmpty() && !place.Head.Unsure {
+		if place := tiering.PlaceOf(im, state.ID); place.Head != nil && !place.Head.IsEmpty() && !place.Head.Unsure {
 			places = append(places, place)
 		}
 	}
 	var failure atomic.Pointer[error]
-	forEach(storeReadsMax, len(places), func(i int) {
+	parallel.Each(ReadsMax, len(places), func(i int) {
 		// Manifests stay in the cache, so the next attempt gets further if this one runs out of time.
 		_, err := s.Epochs(ctx, places[i])
 		if errors.Is(err, tier.ErrDamaged) {
@@ -100,7 +102,7 @@ func (nt *nodeTier) checkCopy(ctx context.Context, im *metadata.Image, s *tier.S
 	return nil
 }
 
-func (nt *nodeTier) answerSees(ctx context.Context, _ peer.Identity, body json.RawMessage) (any, error) {
+func (nt *Manager) answerSees(ctx context.Context, _ peer.Identity, body json.RawMessage) (any, error) {
 	var token string
 	if err := json.Unmarshal(body, &token); err != nil {
 		return nil, err

@@ -1,4 +1,4 @@
-package dataplane
+package remote
 
 import (
 	"context"
@@ -11,6 +11,7 @@ import (
 
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/tier"
+	"github.com/ister-mq/ister/internal/leaf/parallel"
 	"github.com/ister-mq/ister/internal/leaf/sleep"
 )
 
@@ -22,11 +23,14 @@ type descriptions map[string]*metadata.TopicDescription
 // describeInterval is the least time between two comparisons of all topics with the catalog, unless one has deletions.
 const describeInterval = time.Second
 
+// heartbeatPoll is the time between two checks whether a heartbeat is due.
+const heartbeatPoll = 250 * time.Millisecond
+
 // catalogRetry is the pause after a failure to write the catalog.
 const catalogRetry = time.Second
 
 // catalogLoop brings the catalog in line with the metadata whenever that changes, and once in each grace period.
-func (nt *nodeTier) catalogLoop() {
+func (nt *Manager) catalogLoop() {
 	var written descriptions
 	var seen *metadata.Image
 	var nextAt, comparedAt time.Time
@@ -52,21 +56,22 @@ func (nt *nodeTier) catalogLoop() {
 			_ = sleep.For(nt.ctx, catalogRetry)
 			continue
 		}
-		seen, nextAt = im, time.Now().Add(max(nt.grace, time.Second))
+		seen, nextAt = im, time.Now().Add(max(nt.host.Grace, time.Second))
 	}
 }
 
 // catalogedStore returns the store if this node has to write the catalog, and nil otherwise.
-func (nt *nodeTier) catalogedStore() (*tier.Store, *metadata.Image) {
-	isActive := nt.isController() && nt.control.LeaseValid()
+func (nt *Manager) catalogedStore() (*tier.Store, *metadata.Image) {
+	isActive := nt.IsController() && nt.control.LeaseValid()
 	if im := nt.control.Image(); isActive && im.Level >= metadata.Level4 && im.Tier.IsUsed() {
-		return nt.reachedStore(), im
+		return nt.Reached(), im
 	}
 	return nil, nil
 }
 
 // describeAll leaves out the topics that the store may know better than the metadata, and those that are not whole.
-func (nt *nodeTier) describeAll(im *metadata.Image) descriptions {
+func (nt *Manager) describeAll(im *metadata.Image) descriptions {
+	isUnsure := func(head *metadata.Head) bool { return head != nil && head.Unsure }
 	out := descriptions{}
 	for id, stored := range im.Tier.Topics.All() {
 		t := im.Topics.Get(id)
@@ -80,7 +85,7 @@ func (nt *nodeTier) describeAll(im *metadata.Image) descriptions {
 	return out
 }
 
-func (nt *nodeTier) writeCatalog(s *tier.Store) (descriptions, error) {
+func (nt *Manager) writeCatalog(s *tier.Store) (descriptions, error) {
 	catalog, err := s.Catalog(nt.ctx, "")
 	if err != nil {
 		return nil, err
@@ -88,12 +93,12 @@ func (nt *nodeTier) writeCatalog(s *tier.Store) (descriptions, error) {
 	// The image is taken after the listing, so that nothing is replaced that a later controller has written.
 	now, im := nt.catalogedStore()
 	if now != s {
-		return nil, errNotOpen
+		return nil, ErrNotOpen
 	}
 	all := nt.describeAll(im)
 	prefixes := slices.Sorted(maps.Keys(all))
 	var failure atomic.Pointer[error]
-	forEach(tierWorkersMax, len(prefixes), func(i int) {
+	parallel.Each(writesMax, len(prefixes), func(i int) {
 		var err error
 		if d := all[prefixes[i]]; d != nil {
 			err = nt.describe(s, catalog, prefixes[i], d)
@@ -112,7 +117,7 @@ func (nt *nodeTier) writeCatalog(s *tier.Store) (descriptions, error) {
 
 // describe writes a topic's description, unless the store has partitions that were added after a snapshot which has
 // been restored. The topic then gets them back, and is described once their leaders have found their heads.
-func (nt *nodeTier) describe(s *tier.Store, catalog tier.Catalog, prefix string, d *metadata.TopicDescription) error {
+func (nt *Manager) describe(s *tier.Store, catalog tier.Catalog, prefix string, d *metadata.TopicDescription) error {
 	err := s.Describe(nt.ctx, catalog, prefix, d)
 	var more *tier.MorePartitionsError
 	if !errors.As(err, &more) {
@@ -129,10 +134,10 @@ func (nt *nodeTier) describe(s *tier.Store, catalog tier.Catalog, prefix string,
 }
 
 // heartbeatLoop shows other clusters that this one runs, so that none takes its store over.
-func (nt *nodeTier) heartbeatLoop() {
+func (nt *Manager) heartbeatLoop() {
 	var last tier.Heartbeat
-	interval := max(nt.pace(probeInterval), time.Second)
-	for now := range sleep.Every(nt.ctx, tierInterval) {
+	interval := max(nt.Interval(probeInterval), time.Second)
+	for now := range sleep.Every(nt.ctx, heartbeatPoll) {
 		s, im := nt.catalogedStore()
 		if s == nil {
 			last = tier.Heartbeat{}
@@ -149,12 +154,12 @@ func (nt *nodeTier) heartbeatLoop() {
 	}
 }
 
-// tierClockInterval is the time between two advances of the tier's clock.
-const tierClockInterval = 10 * time.Second
+// ClockInterval is the time between two advances of the tier's clock.
+const ClockInterval = 10 * time.Second
 
 // tierClockLoop advances the clock by which records in the store age, while this node is the controller.
-func (nt *nodeTier) tierClockLoop() {
-	interval := nt.pace(tierClockInterval)
+func (nt *Manager) tierClockLoop() {
+	interval := nt.Interval(ClockInterval)
 	var seen metadata.AdvanceTierClock
 	var since time.Time
 	look := func() (isUsed bool) {
@@ -165,7 +170,7 @@ func (nt *nodeTier) tierClockLoop() {
 		return t != nil && t.Topics.Len() > 0
 	}
 	for range sleep.Every(nt.ctx, interval) {
-		if !look() || !nt.isController() {
+		if !look() || !nt.IsController() {
 			continue
 		}
 		advance := seen
@@ -177,14 +182,15 @@ func (nt *nodeTier) tierClockLoop() {
 	}
 }
 
-func (nt *nodeTier) isController() bool {
+// IsController reports that this node is the controller, with or without a lease.
+func (nt *Manager) IsController() bool {
 	self, _ := nt.control.Self()
 	controller, isKnown := nt.control.Controller()
 	return isKnown && controller == self
 }
 
-// newestHead searches the store for a partition's newest head. It keeps the given head if that is newer.
-func (nt *nodeTier) newestHead(
+// NewestHead searches the store for a partition's newest head. It keeps the given head if that is newer.
+func (nt *Manager) NewestHead(
 	ctx context.Context, s *tier.Store, place tier.Place, d *metadata.TopicDescription, index int, how tier.Search,
 ) (metadata.Head, error) {
 	if d != nil && index < len(d.Starts) {
@@ -197,8 +203,8 @@ func (nt *nodeTier) newestHead(
 	return *head.Raised(how.Start), err
 }
 
-// description is what the store says of the topic with a prefix; nil if it says nothing.
-func description(ctx context.Context, s *tier.Store, prefix string) (*metadata.TopicDescription, error) {
+// Description is what the store says of the topic with a prefix; nil if it says nothing.
+func Description(ctx context.Context, s *tier.Store, prefix string) (*metadata.TopicDescription, error) {
 	catalog, err := s.Catalog(ctx, prefix)
 	if err != nil {
 		return nil, err

@@ -1,4 +1,4 @@
-package dataplane
+package remote
 
 import (
 	"context"
@@ -33,16 +33,14 @@ const (
 
 // AuditStore compares the store with the heads of the replicas here and, on the controller, with the topics. It reports
 // whether the audit is still running.
-func (p *Plane) AuditStore(ctx context.Context) (isRunning bool) { return p.tier.auditStore(ctx) }
-
-func (nt *nodeTier) auditStore(ctx context.Context) (isRunning bool) {
-	a, s, isController := &nt.audits, nt.reachedStore(), nt.auditsTopics()
+func (nt *Manager) AuditStore(ctx context.Context) (isRunning bool) {
+	a, s, isController := &nt.audits, nt.Reached(), nt.auditsTopics()
 	a.mu.Lock()
 	isNewController := isController && !a.triedTopics
 	isDue := isNewController || !time.Now().Before(a.nextAt)
 	if s != nil && a.done == nil && isDue && nt.ctx.Err() == nil {
 		a.done = make(chan struct{})
-		nt.host.start(func() { nt.auditAll(s) })
+		nt.host.Start(func() { nt.auditAll(s) })
 	}
 	done := a.done
 	a.mu.Unlock()
@@ -60,19 +58,17 @@ func (nt *nodeTier) auditStore(ctx context.Context) (isRunning bool) {
 
 // LacksAudit reports that the store is in use and has not been compared, so that it may have damage or unknown topics
 // that this node does not report.
-func (p *Plane) LacksAudit() bool { return p.tier.lacksAudit() }
-
-func (nt *nodeTier) lacksAudit() bool {
-	a, isUsable, isController := &nt.audits, nt.reachedStore() != nil, nt.isController()
+func (nt *Manager) LacksAudit() bool {
+	a, isUsable, isController := &nt.audits, nt.Reached() != nil, nt.IsController()
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return isUsable && (!a.hasResult || isController && !a.coversTopics)
 }
 
-func (nt *nodeTier) auditsTopics() bool { return nt.isController() && nt.control.LeaseValid() }
+func (nt *Manager) auditsTopics() bool { return nt.IsController() && nt.control.LeaseValid() }
 
-func (nt *nodeTier) auditAll(s *tier.Store) {
-	began, locals, wasController := time.Now(), nt.host.snapshot(), nt.auditsTopics()
+func (nt *Manager) auditAll(s *tier.Store) {
+	began, wasController := time.Now(), nt.auditsTopics()
 	unknown, topicsErr := nt.unknownTopics(nt.ctx, s)
 	a := &nt.audits
 	a.mu.Lock()
@@ -80,12 +76,7 @@ func (nt *nodeTier) auditAll(s *tier.Store) {
 		a.unknown = unknown
 	}
 	a.mu.Unlock()
-	forEach(tierWorkersMax, len(locals), func(i int) {
-		place := placeOf(nt.control.Image(), locals[i].id)
-		if place.Head != nil && !place.Head.Unsure && nt.reachedStore() == s {
-			_ = locals[i].audit(nt.ctx, s, place) // The store's status has the error.
-		}
-	})
+	nt.host.AuditReplicas(s)
 	orphans, err := nt.findOrphans(nt.ctx, s)
 	// A damaged description is a result too: no later audit would get further.
 	isWhole := err == nil && (topicsErr == nil || errors.Is(topicsErr, tier.ErrDamaged))
@@ -107,9 +98,7 @@ func (nt *nodeTier) auditAll(s *tier.Store) {
 }
 
 // UnknownInStore lists the topics that the latest audit has found in the store, and that the metadata still lacks.
-func (p *Plane) UnknownInStore() []tier.Topic { return p.tier.unknownInStore() }
-
-func (nt *nodeTier) unknownInStore() []tier.Topic {
+func (nt *Manager) UnknownInStore() []tier.Topic {
 	a, im := &nt.audits, nt.control.Image()
 	known := im.TopicsByPrefix()
 	a.mu.Lock()

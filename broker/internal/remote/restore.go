@@ -1,4 +1,4 @@
-package dataplane
+package remote
 
 import (
 	"cmp"
@@ -14,11 +14,12 @@ import (
 	"github.com/ister-mq/ister/broker/internal/record"
 	"github.com/ister-mq/ister/broker/internal/refusal"
 	"github.com/ister-mq/ister/broker/internal/tier"
+	"github.com/ister-mq/ister/internal/leaf/parallel"
 )
 
 // StoreVisit is a store that the controller has opened for one admin request. It need not be the cluster's store.
 type StoreVisit struct {
-	node     *nodeTier
+	node     *Manager
 	store    *tier.Store
 	close    func()
 	location string
@@ -27,11 +28,7 @@ type StoreVisit struct {
 }
 
 // VisitStore opens the store at a location, or the cluster's for "". The caller closes it.
-func (p *Plane) VisitStore(ctx context.Context, location string) (*StoreVisit, error) {
-	return p.tier.visitStore(ctx, location)
-}
-
-func (nt *nodeTier) visitStore(ctx context.Context, location string) (*StoreVisit, error) {
+func (nt *Manager) VisitStore(ctx context.Context, location string) (*StoreVisit, error) {
 	im := nt.control.Image()
 	location = cmp.Or(location, nt.storeLocation(im))
 	if location == "" {
@@ -80,7 +77,7 @@ func (v *StoreVisit) Topics(ctx context.Context) ([]tier.Topic, error) {
 }
 
 // unknownTopics lists the topics that the cluster's store describes and the metadata lacks. Only the controller knows.
-func (nt *nodeTier) unknownTopics(ctx context.Context, s *tier.Store) ([]tier.Topic, error) {
+func (nt *Manager) unknownTopics(ctx context.Context, s *tier.Store) ([]tier.Topic, error) {
 	if !nt.auditsTopics() {
 		return nil, nil
 	}
@@ -93,7 +90,7 @@ func (nt *nodeTier) unknownTopics(ctx context.Context, s *tier.Store) ([]tier.To
 	})
 }
 
-func (nt *nodeTier) storedTopics(ctx context.Context, s *tier.Store, isWanted func(string) bool) ([]tier.Topic, error) {
+func (nt *Manager) storedTopics(ctx context.Context, s *tier.Store, isWanted func(string) bool) ([]tier.Topic, error) {
 	catalog, err := s.Catalog(ctx, "")
 	if err != nil {
 		return nil, err
@@ -102,10 +99,10 @@ func (nt *nodeTier) storedTopics(ctx context.Context, s *tier.Store, isWanted fu
 		return !isWanted(prefix) || nt.control.Image().Tier.IsPurged(prefix)
 	})
 	topics, errs := make([]tier.Topic, len(prefixes)), make([]error, len(prefixes))
-	forEach(storeReadsMax, len(prefixes), func(i int) {
+	parallel.Each(ReadsMax, len(prefixes), func(i int) {
 		d, err := s.Description(ctx, catalog, prefixes[i])
 		if errors.Is(err, tier.ErrDamaged) { // It may have been replaced since the listing.
-			d, err = description(ctx, s, prefixes[i])
+			d, err = Description(ctx, s, prefixes[i])
 		}
 		topics[i], errs[i] = tier.Topic{Prefix: prefixes[i], TopicDescription: d}, err
 	})
@@ -195,14 +192,14 @@ func (v *StoreVisit) Replace(ctx context.Context, isDryRun bool) error {
 
 // judgeFlag refuses a store that this node would not use.
 func (v *StoreVisit) judgeFlag() error {
-	if own := v.node.remote.Location; own != "" && own != v.location {
+	if own := v.node.cfg.Location; own != "" && own != v.location {
 		return refusal.New(refusal.StoreInUse, v.location, "the controller was started with --remote-store "+own,
 			"start the brokers without --remote-store, and try again")
 	}
 	return nil
 }
 
-func (nt *nodeTier) switchStore(ctx context.Context, im *metadata.Image, entry *metadata.ReachStore) error {
+func (nt *Manager) switchStore(ctx context.Context, im *metadata.Image, entry *metadata.ReachStore) error {
 	if entry.Node, _ = nt.control.Self(); im.Tier != nil {
 		entry.Replaces = im.Tier.Token
 	}
@@ -236,9 +233,9 @@ func (v *StoreVisit) Restore(
 	}
 	mayWrite := !isDryRun && v.isOwn && im.TopicAt(prefix) == nil && !im.Tier.IsPurged(prefix)
 	errs := make([]error, len(d.Starts))
-	forEach(storeReadsMax, len(d.Starts), func(i int) {
+	parallel.Each(ReadsMax, len(d.Starts), func(i int) {
 		place := tier.Place{Prefix: fmt.Sprintf("%s%d/", prefix, i), Head: &metadata.Head{Epoch: model.NoEpoch}}
-		command.Heads[i], errs[i] = nt.newestHead(ctx, v.store, place, d, i, tier.Search{MayWrite: mayWrite})
+		command.Heads[i], errs[i] = nt.NewestHead(ctx, v.store, place, d, i, tier.Search{MayWrite: mayWrite})
 	})
 	if err := cmp.Or(errs...); err != nil {
 		return nil, nil, v.failed(err)
@@ -295,7 +292,7 @@ func (r StoredRecords) Sample(ctx context.Context, look func(batches []byte)) er
 		}
 	}
 	errs := make([]error, len(spans))
-	forEach(storeReadsMax, len(spans), func(i int) {
+	parallel.Each(ReadsMax, len(spans), func(i int) {
 		err := r.visit.readSpan(ctx, spans[i].place, spans[i].from, spans[i].to, look)
 		// A dry run has not written the manifests that it had to rebuild.
 		if !errors.Is(err, tier.ErrDamaged) && !tier.MayBeLoss(err) && !r.command.ValidateOnly {
@@ -353,7 +350,7 @@ func (v *StoreVisit) Purge(ctx context.Context, prefix string, isDryRun bool) (t
 }
 
 func (v *StoreVisit) description(ctx context.Context, prefix string) (*metadata.TopicDescription, error) {
-	d, err := description(ctx, v.store, prefix)
+	d, err := Description(ctx, v.store, prefix)
 	if err == nil && d == nil {
 		err = refusal.New(refusal.TopicNotFound, prefix, "the store describes no such topic",
 			"see `ister admin store list`")

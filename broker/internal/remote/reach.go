@@ -1,4 +1,4 @@
-package dataplane
+package remote
 
 import (
 	"cmp"
@@ -34,14 +34,14 @@ type reaching struct {
 	close    func()
 	// claim is the token of a marker that this node has written, until the controller has decided on it.
 	claim string
-	// proven is as in nodeTier.
+	// proven is as in Manager.
 	proven   string
 	probedAt time.Time
 	problem  string
 }
 
 // reachLoop opens the store, enters it into the metadata, and finds out when it works again.
-func (nt *nodeTier) reachLoop() {
+func (nt *Manager) reachLoop() {
 	r := reaching{close: func() {}}
 	defer func() { r.close() }()
 	timer := time.AfterFunc(firstProbeWait, func() { nt.isTried.Store(true) })
@@ -54,12 +54,12 @@ func (nt *nodeTier) reachLoop() {
 	}
 }
 
-func (nt *nodeTier) reach(r *reaching) {
+func (nt *Manager) reach(r *reaching) {
 	im := nt.control.Image()
 	self, _ := nt.control.Self()
 	isKnown := im.Tier != nil && model.HasNode(im.Tier.Nodes, self)
 	pause := probeAgain
-	if s := nt.reachedStore(); isKnown && s != nil && s.Status().IsReached {
+	if s := nt.Reached(); isKnown && s != nil && s.Status().IsReached {
 		pause = probeInterval
 	}
 	isJudged := nt.isJudged.Load()
@@ -74,7 +74,7 @@ func (nt *nodeTier) reach(r *reaching) {
 		return
 	}
 	if !isJudged && !isKnown && err != nil && nt.isOwnFault(im, err) {
-		nt.remote.OnRefused(fmt.Errorf("remote store %s: %w; %s", r.location, err, tier.Advice(err)))
+		nt.cfg.OnRefused(fmt.Errorf("remote store %s: %w; %s", r.location, err, tier.Advice(err)))
 		nt.isJudged.Store(true)
 		return
 	}
@@ -89,7 +89,7 @@ func (nt *nodeTier) reach(r *reaching) {
 // errUndecided means that the controller has not said yet which store is the cluster's.
 var errUndecided = errors.New("the store is not in the metadata yet")
 
-func (nt *nodeTier) probe(ctx context.Context, im *metadata.Image, r *reaching) error {
+func (nt *Manager) probe(ctx context.Context, im *metadata.Image, r *reaching) error {
 	s, err := nt.openStore(im, r)
 	if err != nil {
 		return err
@@ -124,7 +124,7 @@ func (nt *nodeTier) probe(ctx context.Context, im *metadata.Image, r *reaching) 
 }
 
 // reachKnown makes sure that a store is the one which the metadata has.
-func (nt *nodeTier) reachKnown(ctx context.Context, im *metadata.Image, r *reaching, s *tier.Store) error {
+func (nt *Manager) reachKnown(ctx context.Context, im *metadata.Image, r *reaching, s *tier.Store) error {
 	isSure := r.location == im.Tier.Location || r.proven == im.Tier.Token
 	if !isSure && s.Token() != im.Tier.Token {
 		s.Distrust(errUnproven)
@@ -152,7 +152,7 @@ func (nt *nodeTier) reachKnown(ctx context.Context, im *metadata.Image, r *reach
 }
 
 // claim writes a marker, and returns its token. The token is empty after an error.
-func (nt *nodeTier) claim(ctx context.Context, im *metadata.Image, s *tier.Store) (string, error) {
+func (nt *Manager) claim(ctx context.Context, im *metadata.Image, s *tier.Store) (string, error) {
 	token, err := s.Claim(ctx, im.Cluster)
 	if err != nil {
 		return "", err
@@ -161,23 +161,23 @@ func (nt *nodeTier) claim(ctx context.Context, im *metadata.Image, s *tier.Store
 }
 
 // enter proposes what this node has found, and returns errUndecided: the next probe goes by the image.
-func (nt *nodeTier) enter(ctx context.Context, im *metadata.Image, entry *metadata.ReachStore) error {
+func (nt *Manager) enter(ctx context.Context, im *metadata.Image, entry *metadata.ReachStore) error {
 	if _, err := nt.control.Propose(ctx, entry); err == nil {
-		nt.host.awaitImages(ctx, probeAgain, 1, func(int) bool { return nt.control.Image().Tier == im.Tier })
+		nt.host.AwaitImages(ctx, probeAgain, 1, func(int) bool { return nt.control.Image().Tier == im.Tier })
 	}
 	return errUndecided
 }
 
 // storeLocation returns this node's own location, or else the cluster's. It returns "" if there is neither.
-func (nt *nodeTier) storeLocation(im *metadata.Image) string {
+func (nt *Manager) storeLocation(im *metadata.Image) string {
 	if im.Tier == nil {
-		return nt.remote.Location
+		return nt.cfg.Location
 	}
-	return cmp.Or(nt.remote.Location, im.Tier.Location)
+	return cmp.Or(nt.cfg.Location, im.Tier.Location)
 }
 
 // openStore returns the store at storeLocation. It opens a new one if the location has changed.
-func (nt *nodeTier) openStore(im *metadata.Image, r *reaching) (*tier.Store, error) {
+func (nt *Manager) openStore(im *metadata.Image, r *reaching) (*tier.Store, error) {
 	location := nt.storeLocation(im)
 	if s := nt.store.Load(); s != nil && location == r.location {
 		return s, nil
@@ -194,23 +194,23 @@ func (nt *nodeTier) openStore(im *metadata.Image, r *reaching) (*tier.Store, err
 	return s, err
 }
 
-func (nt *nodeTier) newStore(location string) (_ *tier.Store, closeStore func(), _ error) {
-	objects, err := nt.remote.Open(location)
+func (nt *Manager) newStore(location string) (_ *tier.Store, closeStore func(), _ error) {
+	objects, err := nt.cfg.Open(location)
 	if err != nil {
 		return nil, nil, err
 	}
 	ctx, cancel := context.WithCancel(nt.ctx)
 	s := tier.Open(ctx, tier.Config{
-		Objects: objects, Location: location, ChunkBytes: nt.remote.ChunkBytes, Memory: nt.remote.Memory,
-		OnRequest: func(op tier.Operation, bytes int, err error) { nt.metrics.CountRemote(string(op), bytes, err) },
+		Objects: objects, Location: location, ChunkBytes: nt.cfg.ChunkBytes, Memory: nt.cfg.Memory,
+		OnRequest: func(op tier.Operation, bytes int, err error) { nt.host.Metrics.CountRemote(string(op), bytes, err) },
 	})
 	return s, func() { cancel(); s.Close() }, nil
 }
 
 // isOwnFault reports that a starting node has to be refused for an error of the store. An outage must not keep a
 // cluster from growing, so the nodes that have reached the store are asked whether they still do.
-func (nt *nodeTier) isOwnFault(im *metadata.Image, err error) bool {
-	isMeant := nt.remote.Location != "" || im.Tier.IsUsed() && !nt.isLate.Load()
+func (nt *Manager) isOwnFault(im *metadata.Image, err error) bool {
+	isMeant := nt.cfg.Location != "" || im.Tier.IsUsed() && !nt.isLate.Load()
 	if !isMeant || !tier.IsPermanent(err) {
 		return false
 	}
@@ -227,16 +227,16 @@ const (
 	reached
 )
 
-func (nt *nodeTier) answerStore(ctx context.Context, _ peer.Identity, _ json.RawMessage) (any, error) {
+func (nt *Manager) answerStore(ctx context.Context, _ peer.Identity, _ json.RawMessage) (any, error) {
 	own := nt.reachesNow(ctx)
 	if own == undecided {
-		return nil, errNotOpen
+		return nil, ErrNotOpen
 	}
 	return own == reached, nil
 }
 
 // reachesNow finds out whether this node can use the cluster's store.
-func (nt *nodeTier) reachesNow(ctx context.Context) reachability {
+func (nt *Manager) reachesNow(ctx context.Context) reachability {
 	ctx, cancel := context.WithTimeout(ctx, firstProbeWait/2)
 	defer cancel()
 	otherwise := undecided
@@ -247,7 +247,7 @@ func (nt *nodeTier) reachesNow(ctx context.Context) reachability {
 	if s == nil || im.Tier == nil {
 		return otherwise
 	}
-	mayBeCopy := s.Status().Location != im.Tier.Location && nt.reachedStore() == nil
+	mayBeCopy := s.Status().Location != im.Tier.Location && nt.Reached() == nil
 	if mayBeCopy || s.Reach(ctx, im.Cluster, im.Tier.Token) != nil {
 		return otherwise
 	}
@@ -255,14 +255,14 @@ func (nt *nodeTier) reachesNow(ctx context.Context) reachability {
 }
 
 // othersReach asks the running nodes that have reached the cluster's store whether they still do.
-func (nt *nodeTier) othersReach(im *metadata.Image) reachability {
+func (nt *Manager) othersReach(im *metadata.Image) reachability {
 	self, _ := nt.control.Self()
 	out := unreached
 	for _, id := range model.WithoutNode(im.Tier.Nodes, self) {
 		var reaches bool
 		switch {
 		case !im.Unfenced(id):
-		case nt.host.call(nt.ctx, id, methodStore, struct{}{}, &reaches) != nil:
+		case nt.host.Call(nt.ctx, id, methodStore, struct{}{}, &reaches) != nil:
 			out = undecided
 		case reaches:
 			return reached
@@ -272,8 +272,8 @@ func (nt *nodeTier) othersReach(im *metadata.Image) reachability {
 }
 
 // noteStore logs that the store fails, or works again.
-func (nt *nodeTier) noteStore(r *reaching, err error) {
-	nt.metrics.SetRemoteUp(err == nil)
+func (nt *Manager) noteStore(r *reaching, err error) {
+	nt.host.Metrics.SetRemoteUp(err == nil)
 	switch {
 	case err != nil && r.problem == "":
 		r.problem = err.Error()
@@ -281,40 +281,36 @@ func (nt *nodeTier) noteStore(r *reaching, err error) {
 		if refusal.As(err) != nil {
 			advice = ""
 		}
-		nt.host.log(telemetry.StoreFailed{Location: r.location, Err: err, Advice: advice})
+		nt.host.Log(telemetry.StoreFailed{Location: r.location, Err: err, Advice: advice})
 	case err == nil && r.problem != "":
 		r.problem = ""
-		nt.host.log(telemetry.StoreRecovered{Location: r.location})
+		nt.host.Log(telemetry.StoreRecovered{Location: r.location})
 	}
 }
 
 // AwaitsStore reports that a new node has yet to find out whether it can use the remote store.
-func (p *Plane) AwaitsStore() bool { return p.tier.awaitsStore() }
-
-func (nt *nodeTier) awaitsStore() bool {
-	return !nt.isTried.Load() && !nt.isLate.Load() && nt.seeksStore()
+func (nt *Manager) AwaitsStore() bool {
+	return !nt.isTried.Load() && !nt.isLate.Load() && nt.SeeksStore()
 }
 
-// seeksStore reports that this node or its cluster has a store, and that the metadata does not say that the node has
+// SeeksStore reports that this node or its cluster has a store, and that the metadata does not say that the node has
 // reached it.
-func (nt *nodeTier) seeksStore() bool {
+func (nt *Manager) SeeksStore() bool {
 	im := nt.control.Image()
 	if im.Tier == nil {
-		return nt.remote.Location != "" && im.Level >= metadata.Level3
+		return nt.cfg.Location != "" && im.Level >= metadata.Level3
 	}
 	self, _ := nt.control.Self()
 	return !model.HasNode(im.Tier.Nodes, self)
 }
 
 // StoreStatus says how the remote store answers this node. It returns false if there is no store.
-func (p *Plane) StoreStatus() (tier.Status, bool) { return p.tier.storeStatus() }
-
-func (nt *nodeTier) storeStatus() (tier.Status, bool) {
+func (nt *Manager) StoreStatus() (tier.Status, bool) {
 	im, s := nt.control.Image(), nt.store.Load()
 	switch {
 	case s != nil && im.Level < metadata.Level3:
 		return tier.Status{
-			Location: nt.remote.Location, Problem: "tiered storage needs format level 3", IsPermanent: true,
+			Location: nt.cfg.Location, Problem: "tiered storage needs format level 3", IsPermanent: true,
 			Advice: "run this build on every broker, then `cluster upgrade finalize`",
 		}, true
 	case s != nil:

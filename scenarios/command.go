@@ -11,11 +11,11 @@ import (
 )
 
 // Mounted is what a binary puts around the command: its name, further commands, and its whole command tree.
-type Mounted command.Mounted
+type Mounted = command.Mounted
 
 // Main runs the command with the given arguments, prints an error, and returns the exit code. ctx ends on an interrupt.
 func Main(ctx context.Context, args []string, out, errOut io.Writer, mounted Mounted) int {
-	return command.Main(ctx, args, out, errOut, command.Mounted(mounted))
+	return command.Main(ctx, args, out, errOut, mounted)
 }
 
 // NewCommand makes the command tree. Its errors carry exit codes; see ExitCode.

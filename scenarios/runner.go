@@ -26,6 +26,8 @@ type (
 	VerbSummary = command.VerbSummary
 	// Exploration is how far a `scenario explore` is, and what it has found.
 	Exploration = explore.State
+	// StepTool is a step of a scenario as a tool of an agent.
+	StepTool = skills.StepTool
 	// Problems are the mistakes in a scenario's file.
 	Problems = spec.Problems
 )
@@ -66,18 +68,8 @@ func Show(name string) (*Shown, error) { return command.Show(name) }
 // Plan lists the steps of a run of some aspects of a scenario; without aspects, of all.
 func Plan(name string, aspects []string) ([]PlannedStep, error) { return command.Plan(name, aspects) }
 
-// StepTool is a step of a scenario as a tool of an agent.
-type StepTool skills.StepTool
-
 // StepTools are the steps of the shipped scenarios in their order, but for those after the verdict.
-func StepTools() ([]StepTool, error) {
-	steps, err := skills.StepTools()
-	tools := make([]StepTool, len(steps))
-	for i, step := range steps {
-		tools[i] = StepTool(step)
-	}
-	return tools, err
-}
+func StepTools() ([]StepTool, error) { return skills.StepTools() }
 
 // Runs lists the runs of a directory, the oldest first, with those that cannot be read.
 func Runs(runsDir string) ([]RunInfo, error) { return run.ListAll(runsDir) }

@@ -9,6 +9,9 @@ type Configurable interface {
 	// Keys are flags of `ister broker` without their dashes, or the properties of a Foreign system. RackSetting is
 	// understood by all.
 	Configure(name string, settings map[string]string) error
+	// SetRacks gives the rack of each broker, in the order of their first start; later ones begin with the first again.
+	// It is called before Form.
+	SetRacks(racks []string)
 }
 
 // RackSetting is the key by which Configure puts a broker into a rack.

@@ -105,16 +105,11 @@ type Limiter interface {
 	Limit(Limits) error
 }
 
-// BandwidthLimiter is a Cluster that can bound what each broker receives, from Kafka clients and other brokers
-// together. LimitBandwidth is called before Form, with a rate above zero.
+// BandwidthLimiter is a Cluster that can bound the link of each broker, for Kafka clients and other brokers together.
 type BandwidthLimiter interface {
-	LimitBandwidth(bytesPerSecond int64)
-}
-
-// DuplexLimiter is like BandwidthLimiter, and bounds what each broker sends too. All connections of a broker share one
-// queue in each direction. Once either limit was set before Form, a later call of either replaces it.
-type DuplexLimiter interface {
-	LimitDuplex(bytesPerSecond int64)
+	// LimitBandwidth bounds what a broker receives. With isDuplex it also bounds what it sends, and all its connections
+	// share one queue in each direction. The first call comes before Form, and a later one replaces the limit.
+	LimitBandwidth(bytesPerSecond int64, isDuplex bool)
 }
 
 // Strained is a Cluster whose own work between the brokers can come to its bounds.

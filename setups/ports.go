@@ -94,14 +94,6 @@ func (p *Ports) Close() {
 	p.held = nil
 }
 
-// FreePorts finds n ports of 127.0.0.1 that nobody listens on. Nothing holds them afterwards, so another program may
-// be given the same; Ports prevents that.
-func FreePorts(n int) ([]int, error) {
-	var ports Ports
-	defer ports.Close()
-	return ports.Take(n)
-}
-
 // hold takes the UDP port that stands for a TCP port, unless somebody listens on the
 // TCP port: a program that knows nothing of Ports, or a broker whose runner was killed.
 func hold(port int) (net.PacketConn, error) {

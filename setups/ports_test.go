@@ -84,17 +84,3 @@ func TestAPortThatSomebodyListensOnIsNotTaken(t *testing.T) {
 		t.Errorf("port %d was taken from the broker that listens on it", port)
 	}
 }
-
-func TestFreePortsCanBeListenedOn(t *testing.T) {
-	ports, err := FreePorts(3)
-	if err != nil || len(ports) != 3 {
-		t.Fatalf("got %v, %v", ports, err)
-	}
-	for _, port := range ports {
-		listener, err := net.ListenTCP("tcp4", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: port})
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer listener.Close()
-	}
-}

@@ -133,13 +133,6 @@ type Joining struct {
 	ReplacesID int64
 }
 
-// Racked is a Cluster whose brokers can be in racks.
-type Racked interface {
-	// SetRacks says the rack of each broker, in the order of their first start; later ones begin with the
-	// first again. It is called before Form.
-	SetRacks(racks []string)
-}
-
 // Orchestrated is a Cluster whose brokers Kubernetes keeps running. Each method says what is wanted, and returns.
 type Orchestrated interface {
 	// Scale sets the wanted number of brokers.

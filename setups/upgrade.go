@@ -17,11 +17,6 @@ type Upgrader interface {
 	// data that it has. A binary that cannot run there is an error and changes
 	// nothing. Brokers that are added later start with the first build.
 	Upgrade(ctx context.Context, name, binary string) error
-}
-
-// Builder is a Cluster that knows what its brokers run, and can find or build
-// another version of it.
-type Builder interface {
 	// Builds returns the build that brokers are first started with, and the one to
 	// upgrade to: the given file, or else the same source built with another
 	// version. Where there is neither, or the two say the same version, it is

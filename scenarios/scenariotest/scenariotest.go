@@ -8,14 +8,14 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/ister-mq/ister/scenarios"
+	"github.com/ister-mq/ister/scenarios/internal/command"
 	"github.com/ister-mq/ister/scenarios/internal/fakecluster"
 )
 
 // Main is scenarios.Main on the fake cluster, which takes the place of the setup
 // process.
 func Main(ctx context.Context, args []string, out, errOut io.Writer) int {
-	root := scenarios.NewCommandOn(fakecluster.Setup{})
+	root := command.NewCommandOn(fakecluster.Setup{})
 	root.SetArgs(args)
 	root.SetOut(out)
 	root.SetErr(errOut)
@@ -24,5 +24,5 @@ func Main(ctx context.Context, args []string, out, errOut io.Writer) int {
 	if err != nil && !(errors.As(err, &quiet) && quiet.Silent()) {
 		fmt.Fprintln(errOut, "Error: "+err.Error())
 	}
-	return scenarios.ExitCode(err)
+	return command.ExitCode(err)
 }

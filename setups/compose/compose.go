@@ -118,7 +118,6 @@ var (
 	_ setups.Joiner  = (*cluster)(nil)
 
 	_ setups.Upgrader = (*cluster)(nil)
-	_ setups.Builder  = (*cluster)(nil)
 )
 
 // InnerAdmin implements setups.Inner.

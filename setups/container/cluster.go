@@ -55,7 +55,6 @@ var (
 	_ setups.Joiner   = (*cluster)(nil)
 
 	_ setups.Upgrader = (*cluster)(nil)
-	_ setups.Builder  = (*cluster)(nil)
 )
 
 // Strain implements setups.Strained.

@@ -110,12 +110,11 @@ type kafkaFronter interface {
 }
 
 // LimitBandwidth implements setups.BandwidthLimiter.
-func (c *cluster) LimitBandwidth(bytesPerSecond int64) {
-	c.limitLinks(bytesPerSecond, 0)
-}
-
-// limitLinks sets the rates of the two kinds of link, of which one is 0.
-func (c *cluster) limitLinks(received, both int64) {
+func (c *cluster) LimitBandwidth(bytesPerSecond int64, isDuplex bool) {
+	received, both := bytesPerSecond, int64(0)
+	if isDuplex {
+		received, both = 0, bytesPerSecond
+	}
 	if c.links.duplex == nil {
 		c.frontAll()
 	}

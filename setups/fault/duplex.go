@@ -78,8 +78,3 @@ func later(a, b time.Time) time.Time {
 	}
 	return b
 }
-
-// LimitDuplex implements setups.DuplexLimiter.
-func (c *cluster) LimitDuplex(bytesPerSecond int64) {
-	c.limitLinks(0, bytesPerSecond)
-}

@@ -565,7 +565,7 @@ func AwaitReady(ctx context.Context, of setups.Cluster, name string) error {
 	return err
 }
 
-// Builds implements setups.Builder.
+// Builds implements setups.Upgrader.
 func (c *cluster) Builds(ctx context.Context, upgrade string) (first, next setups.Build, err error) {
 	return c.binaries.Two(ctx, c.path, upgrade)
 }

@@ -416,9 +416,8 @@ func (s *suite) freezes() {
 }
 
 func (s *suite) upgrades() {
-	builder, builds := setups.As[setups.Builder](s.cluster)
 	upgrader, upgrades := setups.As[setups.Upgrader](s.cluster)
-	if !builds || !upgrades {
+	if !upgrades {
 		if s.cfg.Upgrades {
 			s.Errorf("%s does not upgrade brokers", s.cfg.Setup.Name())
 		}
@@ -426,12 +425,12 @@ func (s *suite) upgrades() {
 	}
 	ctx, cancel := context.WithTimeout(s.Context(), buildTimeout)
 	defer cancel()
-	first, next, err := builder.Builds(ctx, "")
+	first, next, err := upgrader.Builds(ctx, "")
 	s.must(err)
 	if first.Version == next.Version || first.SHA256 == next.SHA256 || first.Version == "" || next.Version == "" {
 		s.Fatalf("two builds that cannot be told apart: %+v, %+v", first, next)
 	}
-	if _, _, err := builder.Builds(s.context(), first.Path); err == nil {
+	if _, _, err := upgrader.Builds(s.context(), first.Path); err == nil {
 		s.Error("the same binary counts as another build")
 	}
 	if err := upgrader.Upgrade(s.context(), "b3", next.Path); err == nil {

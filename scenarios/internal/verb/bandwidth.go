@@ -30,8 +30,8 @@ func init() {
 }
 
 func limitBandwidth(_ context.Context, env *Env, in bandwidthInputs) (none, error) {
-	limit := limiterOf(env.Cluster, in.Duplex)
-	if limit == nil {
+	limiter, ok := setups.As[setups.BandwidthLimiter](env.Cluster)
+	if !ok {
 		return none{}, &EnvironmentError{errors.New("this setup cannot limit a broker's link: use the setup process")}
 	}
 	links := owned[limitedLinks](env)
@@ -39,17 +39,6 @@ func limitBandwidth(_ context.Context, env *Env, in bandwidthInputs) (none, erro
 		return none{}, errors.New("the brokers have started: put cluster.bandwidth before cluster.start")
 	}
 	links.exist = true
-	limit(in.BytesPerSecond)
+	limiter.LimitBandwidth(in.BytesPerSecond, in.Duplex)
 	return none{}, nil
-}
-
-// limiterOf is nil if the cluster has no such link.
-func limiterOf(cluster setups.Cluster, isDuplex bool) func(bytesPerSecond int64) {
-	if limiter, ok := setups.As[setups.DuplexLimiter](cluster); ok && isDuplex {
-		return limiter.LimitDuplex
-	}
-	if limiter, ok := setups.As[setups.BandwidthLimiter](cluster); ok && !isDuplex {
-		return limiter.LimitBandwidth
-	}
-	return nil
 }

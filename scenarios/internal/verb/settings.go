@@ -117,7 +117,7 @@ func (e *Env) alterSettings(ctx context.Context, name string, settings map[strin
 
 // useRacks puts the brokers into racks in turn. It comes before they start.
 func (e *Env) useRacks(racks []string) error {
-	racked, ok := setups.As[setups.Racked](e.Cluster)
+	racked, ok := setups.As[setups.Configurable](e.Cluster)
 	if !ok {
 		return &EnvironmentError{errors.New("brokers of this setup have no racks: use the setup process")}
 	}

@@ -116,7 +116,7 @@ func init() {
 }
 
 func buildFind(ctx context.Context, env *Env, _ none) (findOutputs, error) {
-	builder, ok := setups.As[setups.Builder](env.Cluster)
+	builder, ok := setups.As[setups.Upgrader](env.Cluster)
 	if !ok {
 		return findOutputs{}, fmt.Errorf("this setup does not tell builds of the broker apart: use one of process, container, compose, netns")
 	}

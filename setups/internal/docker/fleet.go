@@ -143,7 +143,7 @@ func (f *Fleet) AwaitAll(ctx context.Context, members []*Member, path string) er
 // Binary implements setups.Cluster.
 func (f *Fleet) Binary() (name, digest string) { return ImageName(f.Digest), f.Digest }
 
-// Builds implements setups.Builder.
+// Builds implements setups.Upgrader.
 func (f *Fleet) Builds(ctx context.Context, upgrade string) (first, next setups.Build, err error) {
 	return f.Binaries.Two(ctx, f.Path, upgrade)
 }

@@ -10,14 +10,14 @@ import (
 	"github.com/ister-mq/ister/setups"
 )
 
-// Table implements setups.Configurable and setups.Racked for the cluster that embeds it. The zero value is empty.
+// Table implements setups.Configurable for the cluster that embeds it. The zero value is empty.
 type Table struct {
 	mu       sync.Mutex
 	racks    []string                     // guarded by mu
 	byBroker map[string]map[string]string // guarded by mu; "" has those of every broker
 }
 
-// SetRacks implements setups.Racked.
+// SetRacks implements setups.Configurable.
 func (t *Table) SetRacks(racks []string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

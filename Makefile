@@ -206,9 +206,9 @@ setup-kubernetes: ## conformance of the setup kubernetes, on the cluster of your
 	go test -tags kubernetes -count=1 -timeout 20m -run TestKubernetes ./setups/setuptest
 
 .PHONY: promises
-promises: ## against the releases, built from git: the Go API, flags, tools, and their data directories, backups and runs; RELEASES=newest for one
+promises: ## against the last release, built from git: what its manual shows, and the upgrade; data of every format level
 	./cmd/internal/compat/api.sh
-	go test -tags promises -count=1 -parallel 3 -timeout 30m ./cmd/internal/promises $(if $(RELEASES),-releases $(RELEASES))
+	go test -tags promises -count=1 -parallel 3 -timeout 30m ./cmd/internal/promises
 
 .PHONY: portable
 portable: portable-types portable-scenario ## portable-types, portable-scenario, and the quick tests as on macOS

@@ -1,9 +1,9 @@
 # shellcheck shell=bash
 # What the scripts of CI share. They source it from the root of the repository.
 
-# The newest release: programs written against it keep working.
+# The last release: what its manual shows keeps working. `make promises` compares with it.
 # shellcheck disable=SC2034 # for the scripts that source this
-release=6d4d5918
+baseline=944090e0
 # The files of this release are older than the linters, and are left alone.
 # shellcheck disable=SC2034
 unlinted=a61aa02

@@ -36,14 +36,14 @@ jobs:
     steps:
       - uses: actions/checkout@v6
         with:
-          fetch-depth: 0 # the releases are built from git
+          fetch-depth: 0 # the baseline is built from git
       - uses: actions/setup-go@v6
         with:
           go-version-file: go.mod
       - uses: actions/setup-node@v6
         with:
           node-version: 24
-      - run: make lint promises RELEASES=newest
+      - run: make lint promises
   vulnerabilities:
     runs-on: ubuntu-latest
     timeout-minutes: 15

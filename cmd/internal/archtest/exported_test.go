@@ -10,6 +10,7 @@ import (
 	"go/types"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -17,9 +18,17 @@ import (
 
 var rewrite = flag.Bool("rewrite", false, "write testdata/exported.txt anew")
 
-// publicPackages are the Go packages that the manual shows.
-var publicPackages = []string{
-	"admin/adminv1", "admin/adminv1/adminv1connect", "admin/backup", "admin/client", "admin/health", "istertest",
+// publicPackages are the rows of the page that names them.
+func publicPackages(t *testing.T) (packages []string) {
+	t.Helper()
+	page, err := os.ReadFile("../../../docs/reference/go-packages.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, row := range regexp.MustCompile("(?m)^\\| `(.*?)`").FindAllSubmatch(page, -1) {
+		packages = append(packages, module+string(row[1]))
+	}
+	return packages
 }
 
 // Every exported name of a public package has to keep working once it is released, so a new one is a decision.
@@ -27,11 +36,8 @@ func TestExportedNamesAreListed(t *testing.T) {
 	const golden = "testdata/exported.txt"
 	source := &sourceImporter{files: token.NewFileSet(), packages: map[string]*types.Package{}}
 	var names []string
-	for _, p := range list(t) {
-		if !slices.Contains(publicPackages, strings.TrimPrefix(p.ImportPath, module)) {
-			continue
-		}
-		checked, err := source.Import(p.ImportPath)
+	for _, path := range publicPackages(t) {
+		checked, err := source.Import(path)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -55,7 +61,7 @@ func TestExportedNamesAreListed(t *testing.T) {
 	}
 	for _, name := range listed {
 		if !slices.Contains(names, name) {
-			t.Errorf("%s is gone: bring it back, or run with -rewrite if no release has it", name)
+			t.Errorf("%s is gone: bring it back, or give the step in CHANGELOG.md and run with -rewrite", name)
 		}
 	}
 }

@@ -17,14 +17,14 @@ var forced = map[string]struct{ imports, why string }{
 	module + "setups/container":       {testcontainers, findsTheEngine},
 	module + "setups/internal/docker": {testcontainers, findsTheEngine},
 	module + "scenarios/internal/verb": {
-		module + "internal/testkit/s3test", "released scenarios start a remote store of the kind s3",
+		module + "internal/testkit/s3test", "scenarios start a remote store of the kind s3",
 	},
 }
 
 // Testcontainers brings testify, httptest and testing.
 const (
 	testcontainers = "github.com/testcontainers/testcontainers-go"
-	findsTheEngine = "the released setups container and compose find their engine by its rules and its settings"
+	findsTheEngine = "the setups container and compose find their engine by its rules and its settings"
 )
 
 func TestBinariesLinkOnlyForcedTestSupport(t *testing.T) {

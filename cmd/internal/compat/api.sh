@@ -1,23 +1,32 @@
 #!/usr/bin/env bash
-# Fails when the exported Go API has changed in a way that can break a program written against the release.
+# Fails when a public Go package has changed in a way that can break a program written against the baseline, unless the
+# changelog names the change, as in `client.Options.User`.
 set -euo pipefail
 cd "$(dirname "$0")/../../.."
 # shellcheck source=.ci/lib.sh
 . .ci/lib.sh
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
-module=$(go list -m)
 export CGO_ENABLED=0 GOFLAGS="${GOFLAGS:-} -trimpath" # so that what was compiled in another directory is used again
 
 go -C cmd/internal/compat build -o "$work/apidiff" golang.org/x/exp/cmd/apidiff
-mkdir "$work/release"
-git archive "$release" | tar -x -C "$work/release"
-(cd "$work/release" && "$work/apidiff" -m -w "$work/api" "$module")
-# apidiff exits with 0 whatever it finds, and names each internal package that it leaves out.
-"$work/apidiff" -m -incompatible "$work/api" "$module" >"$work/breaks" 2>"$work/log" || { cat "$work/log" >&2; exit 1; }
-if [ -s "$work/breaks" ]; then
-  echo "These changes break programs that were written against $release:" >&2
-  cat "$work/breaks" >&2
-  exit 1
-fi
-echo "the Go API of $release is whole"
+mkdir "$work/baseline"
+git archive "$baseline" | tar -x -C "$work/baseline"
+# shellcheck disable=SC2016 # the backquotes are Markdown
+packages=$(sed -n 's/^| `\([^`]*\)`.*/\1/p' docs/reference/go-packages.md)
+status=0
+for package in ${packages:?}; do
+  (cd "$work/baseline" && "$work/apidiff" -w "$work/api" "./$package")
+  # apidiff exits with 0 whatever it finds. Its lines read "- (*Client).Close: removed".
+  "$work/apidiff" -incompatible "$work/api" "./$package" >"$work/breaks"
+  while read -r _ change; do
+    name=$(tr -d '(*)' <<<"${change%%:*}")
+    case $change in *": added") continue ;; esac # A service may gain methods.
+    if ! grep -qF "\`${package##*/}.$name\`" CHANGELOG.md; then
+      echo "$package: $change; undo that, or give its step in CHANGELOG.md" >&2
+      status=1
+    fi
+  done <"$work/breaks"
+done
+[ "$status" != 0 ] || echo "the public Go packages of $baseline are whole"
+exit "$status"

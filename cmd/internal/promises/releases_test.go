@@ -4,7 +4,6 @@ package promises
 
 import (
 	"bytes"
-	"flag"
 	"fmt"
 	"log"
 	"os"
@@ -22,16 +21,10 @@ type release struct {
 	source, binary string
 }
 
-// releases has the last commit of each format level, oldest first.
-var releases = []*release{
-	{commit: "76ff8fb", level: 1},
-	{commit: "a61aa02", level: 2},
-	{commit: "f797d7f2", level: 3},
-	{commit: "89b3a671", level: 4},
-	{commit: "a0d82120", level: 5},
-	{commit: "1e2fd05d", level: 6},
-	{commit: "6d4d5918", level: 7},
-}
+// baseline is the last release, whose commit .ci/lib.sh names.
+var baseline = &release{level: 7}
+
+var releases = []*release{baseline}
 
 // current is the binary of this source.
 var current string
@@ -39,10 +32,6 @@ var current string
 const root = "../../.."
 
 func TestMain(m *testing.M) {
-	flag.Parse()
-	if *which != "all" && *which != "newest" {
-		log.Fatalf("got -releases %s, expected all or newest", *which)
-	}
 	dir, err := os.MkdirTemp("", "promises")
 	if err != nil {
 		log.Fatal(err)
@@ -60,16 +49,19 @@ func TestMain(m *testing.M) {
 }
 
 func buildAll(dir string) error {
-	for _, r := range chosen() {
-		r.source = filepath.Join(dir, r.commit)
-		r.binary = filepath.Join(r.source, "ister")
-		const unpack = `mkdir "$2" && git archive -o "$2.tar" "$1" && tar -x -C "$2" -f "$2.tar"`
-		if _, err := output(root, "sh", "-c", unpack, "sh", r.commit, r.source); err != nil {
-			return fmt.Errorf("these tests need the whole history (git fetch --unshallow): %w", err)
-		}
-		if err := build(r.source, r.binary, r.commit); err != nil {
-			return err
-		}
+	commit, err := output(root, "bash", "-c", `. .ci/lib.sh && printf %s "$baseline"`)
+	if err != nil {
+		return err
+	}
+	baseline.commit = commit
+	baseline.source = filepath.Join(dir, commit)
+	baseline.binary = filepath.Join(baseline.source, "ister")
+	const unpack = `mkdir "$2" && git archive -o "$2.tar" "$1" && tar -x -C "$2" -f "$2.tar"`
+	if _, err := output(root, "sh", "-c", unpack, "sh", commit, baseline.source); err != nil {
+		return fmt.Errorf("these tests need the whole history (git fetch --unshallow): %w", err)
+	}
+	if err := build(baseline.source, baseline.binary, commit); err != nil {
+		return err
 	}
 	current = filepath.Join(dir, "ister")
 	return build(root, current, "current")
@@ -110,18 +102,10 @@ func check(t *testing.T, err error) {
 	}
 }
 
-var which = flag.String("releases", "all", "all, or newest")
-
-// chosen are the releases that this run builds and tests.
-func chosen() []*release {
-	if *which == "newest" {
-		return releases[len(releases)-1:]
-	}
-	return releases
-}
-
 func eachRelease(t *testing.T, test func(*testing.T, *release)) {
-	for _, r := range chosen() {
+	for _, r := range releases {
 		t.Run(r.commit, func(t *testing.T) { test(t, r) })
 	}
 }
+
+func chosen() []*release { return releases }

@@ -91,7 +91,7 @@ func (c *testCluster) createACLs(creations ...kmsg.CreateACLsRequestCreation) {
 
 // rights lists what the metadata says of ACLs, quotas and users, so that no API's wording affects the comparison.
 func (c *testCluster) rights() (out []string) {
-	state := c.nodes[0].broker.node.Image().Access
+	state := c.nodes[0].broker.Image().Access
 	for _, r := range state.Rules(access.Everything) {
 		out = append(out, fmt.Sprint(r.Pattern, " ", r))
 	}

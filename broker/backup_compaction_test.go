@@ -93,7 +93,7 @@ func TestBackupFailsIfCompactionWasNotHeldThroughout(t *testing.T) {
 	c.rewrite(c.topics(1)[0], 1)
 	becomeCompacted := func() { c.compactEagerly("t0") }
 	loseHold := func() {
-		request := &adminv1.ReleaseCompactionRequest{HoldId: c.nodes[0].broker.node.Image().CompactionHolds[0].ID}
+		request := &adminv1.ReleaseCompactionRequest{HoldId: c.nodes[0].broker.Image().CompactionHolds[0].ID}
 		if _, err := c.admin.Topics.ReleaseCompaction(c.context(), request); err != nil {
 			t.Fatal(err)
 		}

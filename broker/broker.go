@@ -1,11 +1,5 @@
-// Package broker runs one Ister node inside a program. `ister broker` is a thin
-// wrapper around it.
-//
-//	config, err := broker.Load(broker.Sources{})
-//	...
-//	err = broker.Run(ctx, config, broker.Options{Logger: slog.Default()})
-//
-// Everything else is under broker/internal; ARCHITECTURE.md says how it fits.
+// Package broker opens broker/internal/node to the binary and to istertest. It is no public API. ARCHITECTURE.md says
+// how the packages below it fit.
 package broker
 
 import (
@@ -20,6 +14,9 @@ import (
 // defaults; then change fields at will.
 type Config = node.Config
 
+// Broker is one running node.
+type Broker = node.Node
+
 // Options are what an embedding program may give beside the Config.
 type Options = node.Options
 
@@ -31,9 +28,6 @@ type Setting = node.Setting
 
 // UsageError is wrong input by whoever started the node.
 type UsageError = node.UsageError
-
-// Endpoints are the addresses that a node gives to others.
-type Endpoints struct{ Kafka, Admin, Raft, Metrics string }
 
 // Settings is the table of settings, in the order that help prints it.
 func Settings() []Setting { return node.Settings }
@@ -68,40 +62,8 @@ func ExitStatus(err error) int {
 	return ExitFault
 }
 
-// Broker is one running node.
-type Broker struct{ node *node.Node }
-
-// New starts a node. All its ports are bound when it returns; it serves when
-// Ready says so.
-func New(config Config, options Options) (*Broker, error) {
-	n, err := node.Start(config, options)
-	if err != nil {
-		return nil, err
-	}
-	return &Broker{node: n}, nil
-}
-
-// Endpoints are the addresses that the node gives to others.
-func (b *Broker) Endpoints() Endpoints {
-	e := b.node.Endpoints()
-	return Endpoints{Kafka: e.Kafka, Admin: e.Admin, Raft: e.Raft, Metrics: e.Metrics}
-}
-
-// Gateways are the addresses of a node's optional ports; "" for those that are off.
-type Gateways struct{ SchemaRegistry, HTTP, MQTT string }
-
-// Gateways are the addresses of the optional ports.
-func (b *Broker) Gateways() Gateways { return Gateways(b.node.Gateways()) }
-
-// Ready reports whether the node serves, and what it waits for when not.
-func (b *Broker) Ready() (bool, []string) { return b.node.Ready() }
-
-// Wait blocks until ctx ends, which gives nil, or the node cannot go on.
-func (b *Broker) Wait(ctx context.Context) error { return b.node.Wait(ctx) }
-
-// Stop ends the node in order, leaderships handed over and logs synced. Bounded
-// by about ten seconds.
-func (b *Broker) Stop() error { return b.node.Stop() }
+// New starts a node. All its ports are bound when it returns; it serves when Ready says so.
+func New(config Config, options Options) (*Broker, error) { return node.Start(config, options) }
 
 // Run starts a node, runs it until ctx ends or it cannot go on, and stops it.
 func Run(ctx context.Context, config Config, options Options) error {

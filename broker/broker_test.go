@@ -77,7 +77,7 @@ func (c *testCluster) inSync(topics []string) {
 			if n.broker == nil {
 				continue
 			}
-			im := n.broker.node.Image()
+			im := n.broker.Image()
 			for _, topic := range topics {
 				t := im.TopicByKafkaName(topic)
 				if t == nil || len(t.Partitions[0].ISR) != len(t.Partitions[0].Replicas) || t.Partitions[0].Leader == 0 {
@@ -206,7 +206,7 @@ func TestWipedDiskDoesNotComeBackAsTheOldNode(t *testing.T) {
 	b, err := New(victim.config, Options{})
 	if err == nil {
 		err = b.Wait(c.context())
-		b.node.Kill() // the program ends here; left open, its port would keep clients waiting
+		b.Kill() // the program ends here; left open, its port would keep clients waiting
 	}
 	if ExitStatus(err) != ExitWrongIdentity {
 		t.Errorf("the wiped node ended with %v, want exit status %d", err, ExitWrongIdentity)
@@ -261,7 +261,7 @@ func TestDirectoryOfSomebodyElseIsLeftAlone(t *testing.T) {
 			before := tree(t, dir)
 			b, err := New(testConfig(t, parent, 0, porttest.Addresses(t, 3), nil), Options{})
 			if err == nil {
-				b.node.Kill()
+				b.Kill()
 			}
 			switch {
 			case c.says == "" && err != nil:
@@ -295,7 +295,7 @@ func TestNodesKnowTheirOwnFiles(t *testing.T) {
 	if err != nil {
 		t.Fatalf("%v; it holds %v", err, tree(t, dir))
 	}
-	b.node.Kill()
+	b.Kill()
 }
 
 // tree lists the files below a directory.

@@ -162,7 +162,7 @@ func (n *testNode) ready(t *testing.T) {
 
 func (n *testNode) kill() {
 	if n.broker != nil {
-		n.broker.node.Kill()
+		n.broker.Kill()
 		n.broker = nil
 	}
 }
@@ -200,7 +200,7 @@ func (c *testCluster) awaitImages(what string, condition func(*metadata.Image) b
 	c.t.Helper()
 	eventually(c.t, what, func() bool {
 		return !slices.ContainsFunc(c.nodes, func(n *testNode) bool {
-			return n.broker != nil && !condition(n.broker.node.Image())
+			return n.broker != nil && !condition(n.broker.Image())
 		})
 	})
 }
@@ -220,7 +220,7 @@ func (c *testCluster) awaitSpread() {
 	var newest model.Revision
 	for _, n := range c.nodes {
 		if n.broker != nil {
-			newest = max(newest, n.broker.node.Image().Revision)
+			newest = max(newest, n.broker.Image().Revision)
 		}
 	}
 	c.awaitImages("the metadata have spread", func(im *metadata.Image) bool { return im.Revision >= newest })
@@ -235,7 +235,7 @@ func (c *testCluster) killAllBut(survivor *testNode) {
 			n.kill()
 		}
 	}
-	eventually(c.t, "the survivor is no controller", func() bool { return !survivor.broker.node.Governs() })
+	eventually(c.t, "the survivor is no controller", func() bool { return !survivor.broker.Governs() })
 }
 
 // mustChange makes a change, and repeats it while its outcome is unknown, as it is when a stall deposes the controller
@@ -293,7 +293,7 @@ func (c *testCluster) leader(topic string) int {
 		if n.broker == nil {
 			continue
 		}
-		im := n.broker.node.Image()
+		im := n.broker.Image()
 		t := im.TopicByKafkaName(topic)
 		if t == nil || im.Nodes[t.Partitions[0].Leader] == nil {
 			continue

@@ -51,7 +51,7 @@ func TestAGroupBeginsEverywhereAtOnce(t *testing.T) {
 				return ignoreResult(c.admin.Topics.DeleteTopic(c.context(), request))
 			})
 			for _, n := range c.nodes {
-				eventually(t, "the topic is gone", func() bool { return n.broker.node.Image().TopicByKafkaName(name) == nil })
+				eventually(t, "the topic is gone", func() bool { return n.broker.Image().TopicByKafkaName(name) == nil })
 			}
 			c.queue(t, name, partitions)
 		case "one Kafka fetch":

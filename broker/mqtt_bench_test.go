@@ -121,7 +121,7 @@ func benchmarkNodes(b *testing.B, n int) (nodes []*Broker) {
 		if err != nil {
 			b.Fatal(err)
 		}
-		b.Cleanup(node.node.Kill)
+		b.Cleanup(node.Kill)
 		nodes = append(nodes, node)
 	}
 	began := time.Now()

@@ -271,7 +271,7 @@ func TestMQTTOnASecuredCluster(t *testing.T) {
 		{Effect: "allow", Principal: "User:anna", Action: "write", Resource: "topic:t0"},
 	}})
 	c.mustNot(err)
-	eventually(t, "the node has the ACL", func() bool { return node.broker.node.Image().Access.Count() == 1 })
+	eventually(t, "the node has the ACL", func() bool { return node.broker.Image().Access.Count() == 1 })
 
 	dialMQTT(t, node.broker, c.tls).connect(packets.Connect{}, 0x87).expectEnd()
 	dialMQTT(t, node.broker, c.tls).connect(packets.Connect{Username: "anna", Password: []byte("wrong")},
@@ -300,7 +300,7 @@ func TestMQTTOnASecuredCluster(t *testing.T) {
 
 	_, err = root.Access.DeleteUser(c.context(), &adminv1.DeleteUserRequest{Name: "anna"})
 	c.mustNot(err)
-	eventually(t, "the user is gone", func() bool { return node.broker.node.Image().Access.Users["anna"] == nil })
+	eventually(t, "the user is gone", func() bool { return node.broker.Image().Access.Users["anna"] == nil })
 	byPassword.send(publish(3, "allowed", "x"))
 	byPassword.expect(&packets.Disconnect{}, 0x87)
 }

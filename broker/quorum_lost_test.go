@@ -21,7 +21,7 @@ func TestDataGoesOnWithoutAQuorum(t *testing.T) {
 	c.mustCreate(&adminv1.CreateTopicRequest{Name: "/default/alone", Partitions: 3, ReplicationFactor: 1})
 	survivor := c.nodes[0]
 	var held []int32
-	for _, p := range survivor.broker.node.Image().TopicByKafkaName("alone").Partitions {
+	for _, p := range survivor.broker.Image().TopicByKafkaName("alone").Partitions {
 		if int32(p.Leader) == survivor.id() {
 			held = append(held, p.ID.Index)
 		}
@@ -159,7 +159,7 @@ func TestClusterIsRecoveredFromTwoOfFive(t *testing.T) {
 	returned, err := New(c.nodes[0].config, Options{Version: "test"})
 	if err == nil { // A start waits only a second for the others. It then learns of its removal at the next contact.
 		err = returned.Wait(c.context())
-		returned.node.Kill()
+		returned.Kill()
 	}
 	if ExitStatus(err) != ExitRemoved {
 		t.Errorf("a voter that was given up comes back: %v", err)

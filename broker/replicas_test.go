@@ -31,7 +31,7 @@ func (c *testCluster) nodeOf(id int32) int {
 		if n.broker == nil {
 			continue
 		}
-		if member := n.broker.node.Image().Nodes[model.NodeID(id)]; member != nil {
+		if member := n.broker.Image().Nodes[model.NodeID(id)]; member != nil {
 			return slices.IndexFunc(c.nodes, func(other *testNode) bool { return other.config.BrokerAddr == member.Endpoints.Kafka })
 		}
 	}

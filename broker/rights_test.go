@@ -66,7 +66,7 @@ func newRightsRig(t *testing.T) *rightsRig {
 	r.anna, r.asAnna = r.addUser("anna", `"admin"`)
 	r.ben, r.asBen = r.addUser("ben", ``)
 	r.must(r.anna, "SwitchAccess", `{"enabled":true}`)
-	r.requests = kafkaRequests(c.nodes[0].broker.node.Image().TopicByKafkaName("payroll").ID)
+	r.requests = kafkaRequests(c.nodes[0].broker.Image().TopicByKafkaName("payroll").ID)
 	return r
 }
 

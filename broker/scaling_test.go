@@ -67,7 +67,7 @@ func (c *testCluster) gone(ids []int32, nodes ...*testNode) {
 }
 
 func (n *testNode) id() int32 {
-	id, _ := n.broker.node.Self()
+	id, _ := n.broker.Self()
 	return int32(id)
 }
 

@@ -95,7 +95,7 @@ func benchmarkCluster(b *testing.B) (_ *client.Client, bootstrap []string) {
 		if err != nil {
 			b.Fatal(err)
 		}
-		b.Cleanup(node.node.Kill)
+		b.Cleanup(node.Kill)
 	}
 	for range 3 {
 		select {

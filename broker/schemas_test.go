@@ -101,7 +101,7 @@ func TestRegistrySpeaksConfluentsAPI(t *testing.T) {
 		{"DELETE /subjects/s", refused(40401)},
 		{`POST /subjects/s/versions {"schema":"{"}`, refused(42201)},
 	})
-	if c.nodes[0].broker.node.Image().Topic(model.SchemasTopic) != nil {
+	if c.nodes[0].broker.Image().Topic(model.SchemasTopic) != nil {
 		t.Error("the topic was created before the first change")
 	}
 	expectAll(t, base, []exchange{
@@ -225,8 +225,8 @@ func (c *testCluster) produceOnce(at *kgo.Broker, topic string, partition int32,
 		{Partition: partition, Records: record.Build(record.BuildOptions{Codec: record.LZ4}, records...)},
 	}}}
 	for _, n := range c.nodes {
-		if n.broker != nil && n.broker.node.Image().TopicByKafkaName(topic) != nil {
-			request.Topics[0].TopicID = n.broker.node.Image().TopicByKafkaName(topic).ID
+		if n.broker != nil && n.broker.Image().TopicByKafkaName(topic) != nil {
+			request.Topics[0].TopicID = n.broker.Image().TopicByKafkaName(topic).ID
 		}
 	}
 	response, err := request.RequestWith(c.context(), at)
@@ -254,7 +254,7 @@ func TestSchemasSurviveTheirLeaderTheQuorumAndTheCluster(t *testing.T) {
 		}
 	}
 	last, partition := left[0], int32(0)
-	for last.broker.node.Image().TopicByKafkaName("t").Partitions[partition].Leader != model.NodeID(last.id()) {
+	for last.broker.Image().TopicByKafkaName("t").Partitions[partition].Leader != model.NodeID(last.id()) {
 		partition++
 	}
 	at := c.client().Broker(int(last.id()))
@@ -377,7 +377,7 @@ func TestRestoreKeepsSchemaIDsOrChangesNothing(t *testing.T) {
 	what := backup.What{Topics: []string{"t"}}
 	_, err = backup.Restore(c.context(), target.backupOptions(store), m, what)
 	if !client.IsReason(err, client.ReasonSchemaConflict) ||
-		target.nodes[0].broker.node.Image().TopicByKafkaName("t") != nil {
+		target.nodes[0].broker.Image().TopicByKafkaName("t") != nil {
 		t.Fatalf("got %v, expected a conflict before any topic is created", err)
 	}
 	for _, isPermanent := range []bool{false, true} {

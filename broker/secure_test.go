@@ -48,7 +48,7 @@ func (c *testCluster) firstAdmin(node *testNode) *client.Client {
 	_, err := c.admin.Access.CreateUser(c.context(),
 		&adminv1.CreateUserRequest{Name: "root", Password: password, Roles: []string{"admin"}})
 	c.mustNot(err)
-	eventually(c.t, "authorization is on", func() bool { return node.broker.node.Image().Access.Enabled })
+	eventually(c.t, "authorization is on", func() bool { return node.broker.Image().Access.Enabled })
 	root, err := client.New(client.Options{
 		Endpoints: []string{node.config.AdminAddr}, TLS: c.tls, User: "root", Password: password,
 	})

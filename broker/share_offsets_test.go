@@ -24,7 +24,7 @@ func (s *shareSession) next() int64 {
 	s.c.t.Helper()
 	var acquired []kmsg.ShareFetchResponseTopicPartitionAcquiredRecord
 	fetch := func(most int32, accepted ...kmsg.ShareFetchRequestTopicPartitionAcknowledgementBatch) bool {
-		topic := s.c.nodes[0].broker.node.Image().TopicByKafkaName("numbers")
+		topic := s.c.nodes[0].broker.Image().TopicByKafkaName("numbers")
 		req := kmsg.NewPtrShareFetchRequest()
 		req.GroupID, req.MemberID, req.ShareSessionEpoch = new("s"), new(fmt.Sprint("m", s.partition)), s.epoch
 		req.MaxBytes, req.MaxRecords, req.MaxWaitMillis, req.ShareAcquireMode = 1<<20, most, 100, 1
@@ -65,8 +65,8 @@ func TestChangedShareOffsetsApplyWhileLeadersHoldTheState(t *testing.T) {
 	c.configureGroup("s", map[string]string{"share.auto.offset.reset": "by_duration:P1D"})
 	client := c.client()
 	eventually(t, "every broker knows the group's settings", func() bool {
-		return len(c.nodes[0].broker.node.Image().Groups)+len(c.nodes[1].broker.node.Image().Groups)+
-			len(c.nodes[2].broker.node.Image().Groups) == 3
+		return len(c.nodes[0].broker.Image().Groups)+len(c.nodes[1].broker.Image().Groups)+
+			len(c.nodes[2].broker.Image().Groups) == 3
 	})
 	alter := func(to int64) {
 		t.Helper()

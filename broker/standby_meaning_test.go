@@ -223,7 +223,7 @@ func TestADelayedStandbyHoldsOldTimestampsBackAndSavesItsMarks(t *testing.T) {
 	source := &adminv1.Source{Topic: "orders", Delay: durationpb.New(time.Hour)}
 	s.must(c.admin.Topics.FollowTopic(c.context(), &adminv1.FollowTopicRequest{Name: "copy", Source: source}))
 	eventually(t, "a mark is saved", func() bool {
-		marks := c.nodes[0].broker.node.Image().TopicByKafkaName("copy").Follows.MarksOf(0)
+		marks := c.nodes[0].broker.Image().TopicByKafkaName("copy").Follows.MarksOf(0)
 		return len(marks) == 1 && marks[0].End == 1
 	})
 	s.shows("0+1")

@@ -143,7 +143,7 @@ func TestStandbyOnThreeBrokersFollowsEveryPartitionThroughARestart(t *testing.T)
 	eventually(t, "the standby is promoted", func() bool {
 		err := s.promote(&adminv1.PromoteTopicRequest{Force: true})
 		mayBeDone = mayBeDone || client.IsReason(err, client.ReasonOutcomeUnknown)
-		return err == nil || mayBeDone && isPromoted(s.standby.nodes[0].broker.node.Image())
+		return err == nil || mayBeDone && isPromoted(s.standby.nodes[0].broker.Image())
 	})
 	s.standby.awaitImages("the promotion is known", isPromoted)
 	ends, err := kadm.NewClient(s.standby.client()).ListEndOffsets(s.standby.context(), "copy")
@@ -250,12 +250,12 @@ func TestAStandbyKeepsWhatItsSourceKeepsLater(t *testing.T) {
 	standbyPair{t, source, source}.create(1, map[string]string{"retention.ms": month})
 	clusters := []*testCluster{source, newTestCluster(t, 1)}
 	keeps := func(c *testCluster, topic string) string {
-		value, _ := c.nodes[0].broker.node.Image().TopicByKafkaName(topic).Setting("retention.ms")
+		value, _ := c.nodes[0].broker.Image().TopicByKafkaName(topic).Setting("retention.ms")
 		return value
 	}
 	for _, c := range clusters {
 		standbyPair{t, source, c}.follow(nil)
-		from := c.nodes[0].broker.node.Image().TopicByKafkaName("copy").Follows
+		from := c.nodes[0].broker.Image().TopicByKafkaName("copy").Follows
 		c.mustFollow(&adminv1.FollowTopicRequest{
 			Name: "short", Source: &adminv1.Source{Topic: from.Topic, Cluster: from.Cluster},
 			Config: map[string]string{"retention.ms": week},

@@ -105,7 +105,7 @@ func TestPlansCertificatesAndVerifyCoverTheStore(t *testing.T) {
 	c.mustNot(err)
 	eventually(t, "no replica has the first chunk", func() bool {
 		return !slices.ContainsFunc(c.nodes, func(n *testNode) bool {
-			return slices.ContainsFunc(n.broker.node.Replicas(), func(r dataplane.ReplicaState) bool {
+			return slices.ContainsFunc(n.broker.Replicas(), func(r dataplane.ReplicaState) bool {
 				return r.LogStart == 0 && r.LogEnd > 0
 			})
 		})

@@ -29,13 +29,13 @@ func (c *testCluster) stranger(ring *keyring.Keyring) *peer.Endpoint {
 	}
 	e := peer.New(peer.Config{Listener: l, Keyring: ring, Logger: slog.New(slog.DiscardHandler)})
 	c.t.Cleanup(func() { _ = e.Close() })
-	e.SetIdentity(peer.Identity{Cluster: c.nodes[0].broker.node.Image().Cluster, Node: 77, Incarnation: "forged", Epoch: 1 << 40})
+	e.SetIdentity(peer.Identity{Cluster: c.nodes[0].broker.Image().Cluster, Node: 77, Incarnation: "forged", Epoch: 1 << 40})
 	return e
 }
 
 // lie tells the first node that it was removed, which would end it for ever.
 func (c *testCluster) lie(e *peer.Endpoint) error {
-	im := c.nodes[0].broker.node.Image()
+	im := c.nodes[0].broker.Image()
 	victim := im.Nodes[1]
 	return e.Call(c.context(), peer.Target{Address: victim.Endpoints.Raft}, "removed",
 		map[string]any{"cluster": im.Cluster, "node": victim.ID, "incarnation": victim.Incarnation}, nil)
@@ -122,7 +122,7 @@ func TestTheKeyOfTheCATravelsByTLSOnly(t *testing.T) {
 	t.Parallel()
 	c := newTestCluster(t, 1)
 	c.change(&adminv1.ChangeTlsRequest{Mode: adminv1.Tls_OPTIONAL})
-	im, e := c.nodes[0].broker.node.Image(), c.stranger(nil)
+	im, e := c.nodes[0].broker.Image(), c.stranger(nil)
 	e.SetIdentity(peer.Identity{Cluster: im.Cluster, Node: 1, Incarnation: im.Nodes[1].Incarnation})
 	to := peer.Target{Address: c.nodes[0].config.RaftAddr}
 	if err := e.Call(c.context(), to, "controller", nil, nil); err != nil { // The connection is kept.

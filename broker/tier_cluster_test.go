@@ -74,7 +74,7 @@ func (c tierCluster) awaitStore() {
 // image is the metadata of a running node.
 func (c tierCluster) image() *metadata.Image {
 	running := slices.IndexFunc(c.nodes, func(n *testNode) bool { return n.broker != nil })
-	return c.nodes[running].broker.node.Image()
+	return c.nodes[running].broker.Image()
 }
 
 // runClusters runs subtests that each form a cluster, one for each core. Under the race detector even an idle cluster

@@ -209,7 +209,7 @@ func expectRefusedStart(t *testing.T, config Config, says string) {
 			ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 			defer cancel()
 			err = b.Wait(ctx)
-			b.node.Kill()
+			b.Kill()
 		}
 		return err != nil && ExitStatus(err) != ExitAddressInUse
 	})

@@ -79,7 +79,7 @@ func (u *usedTopic) leavePending(ending kgo.TransactionEndTry) {
 	request.ProducerID, request.ProducerEpoch, err = u.writer.ProducerID(u.context())
 	u.mustNot(err)
 	request.Topics = []kmsg.TxnOffsetCommitRequestTopic{{
-		Topic: u.name, TopicID: u.nodes[0].broker.node.Image().TopicByKafkaName(u.name).ID,
+		Topic: u.name, TopicID: u.nodes[0].broker.Image().TopicByKafkaName(u.name).ID,
 		Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{Offset: 2, LeaderEpoch: -1}},
 	}}
 	eventually(u.t, "the offset is pending", func() bool {
@@ -121,7 +121,7 @@ func (u *usedTopic) showLog(s *shownState) error {
 	s.Start = u.listed(admin.ListStartOffsets, u.name)
 	s.Stable = u.listed(admin.ListCommittedOffsets, u.name)
 	s.End = u.listed(admin.ListEndOffsets, u.name)
-	s.Retention = u.nodes[0].broker.node.Image().TopicByKafkaName(u.name).Config["retention.ms"]
+	s.Retention = u.nodes[0].broker.Image().TopicByKafkaName(u.name).Config["retention.ms"]
 	described, err := admin.DescribeProducers(u.context(), kadm.TopicsSet{u.name: {0: {}}})
 	partition := described[u.name].Partitions[0]
 	s.Producers = len(partition.ActiveProducers)

@@ -55,7 +55,7 @@ func TestReplicasAreVerifiedWhileTheyAreWritten(t *testing.T) {
 			}
 		}
 	}
-	p := c.nodes[0].broker.node.Image().TopicByKafkaName(topic).Partitions[0]
+	p := c.nodes[0].broker.Image().TopicByKafkaName(topic).Partitions[0]
 	followers := model.WithoutNode(p.Replicas, p.Leader)
 	spoilt := c.nodes[c.nodeOf(int32(followers[0]))]
 	offset := spoil(t, filepath.Join(spoilt.config.DataDir, "logs", p.ID.String()), needle)

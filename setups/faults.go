@@ -100,6 +100,18 @@ func (l Limits) Check() error {
 	return nil
 }
 
+// Faults are those that work within these limits, where a broker has a network of its own to be cut off.
+func (l Limits) Faults() []Fault {
+	can := []Fault{FaultCutOff}
+	if l.Links {
+		can = append(can, FaultSlow)
+	}
+	if l.DiskBytes > 0 {
+		can = append(can, FaultFillDisk)
+	}
+	return can
+}
+
 // Limiter is a Cluster that can limit its brokers. Limit is called before Form.
 type Limiter interface {
 	Limit(Limits) error

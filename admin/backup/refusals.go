@@ -6,6 +6,7 @@ import (
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/client"
+	"github.com/ister-mq/ister/internal/leaf/plural"
 	"github.com/ister-mq/ister/internal/leaf/text"
 	"github.com/ister-mq/ister/internal/leaf/xslices"
 )
@@ -71,12 +72,7 @@ func ambiguous(candidates []*Manifest) error {
 // namesShownMax bounds how many names a message lists.
 const namesShownMax = 10
 
-func someOf(names []string) string {
-	if more := len(names) - namesShownMax; more > 0 {
-		return fmt.Sprintf("%s and %d more", strings.Join(names[:namesShownMax], ", "), more)
-	}
-	return strings.Join(names, ", ")
-}
+func someOf(names []string) string { return plural.Few(names, namesShownMax) }
 
 func partial(newest, older *Manifest, lacking []string) error {
 	return &client.Refusal{

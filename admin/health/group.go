@@ -3,7 +3,6 @@ package health
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/ister-mq/ister/internal/leaf/plural"
 )
@@ -68,9 +67,4 @@ func (f *Finding) join(other Finding) {
 }
 
 // few names the first of a list, and how many more there are.
-func few(names []string) string {
-	if more := len(names) - objectsNamed; more > 0 {
-		return strings.Join(names[:objectsNamed], ", ") + fmt.Sprintf(" and %d more", more)
-	}
-	return strings.Join(names, ", ")
-}
+func few(names []string) string { return plural.Few(names, objectsNamed) }

@@ -11,6 +11,7 @@ import (
 	"github.com/ister-mq/ister/admin/client"
 	"github.com/ister-mq/ister/broker/planner"
 	"github.com/ister-mq/ister/internal/kafkalogin"
+	"github.com/ister-mq/ister/internal/leaf/plural"
 	"github.com/ister-mq/ister/internal/leaf/xslices"
 )
 
@@ -119,10 +120,4 @@ func (l *findings) add(severity, code, object, message, remedy string) {
 const namedMax = 3
 
 // some names the first few of a list, in sorted order.
-func some(names []string) string {
-	names = slices.Sorted(slices.Values(names))
-	if more := len(names) - namedMax; more > 0 {
-		return fmt.Sprintf("%s and %d more", strings.Join(names[:namedMax], ", "), more)
-	}
-	return strings.Join(names, ", ")
-}
+func some(names []string) string { return plural.Few(slices.Sorted(slices.Values(names)), namedMax) }

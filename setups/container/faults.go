@@ -30,16 +30,7 @@ func (Setup) Cannot(ability setups.Ability) *setups.Refused {
 }
 
 // Can implements setups.Faults.
-func (c *cluster) Can() []setups.Fault {
-	can := []setups.Fault{setups.FaultCutOff}
-	if c.limits.Links {
-		can = append(can, setups.FaultSlow)
-	}
-	if c.limits.DiskBytes > 0 {
-		can = append(can, setups.FaultFillDisk)
-	}
-	return can
-}
+func (c *cluster) Can() []setups.Fault { return c.limits.Faults() }
 
 // find returns a broker that was started.
 func (c *cluster) find(name string) (*broker, error) {

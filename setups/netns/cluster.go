@@ -110,16 +110,7 @@ func (c *cluster) Close(ctx context.Context) []string {
 }
 
 // Can implements setups.Faults.
-func (c *cluster) Can() []setups.Fault {
-	can := []setups.Fault{setups.FaultCutOff}
-	if c.limits.Links {
-		can = append(can, setups.FaultSlow)
-	}
-	if c.limits.DiskBytes > 0 {
-		can = append(can, setups.FaultFillDisk)
-	}
-	return can
-}
+func (c *cluster) Can() []setups.Fault { return c.limits.Faults() }
 
 func (c *cluster) known(brokers ...string) error {
 	for _, broker := range brokers {

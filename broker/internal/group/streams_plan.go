@@ -5,7 +5,8 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
+
+	"github.com/ister-mq/ister/internal/leaf/plural"
 )
 
 // StatusCode says why a member gets no tasks, or what else it has to know. The numbers are the protocol's.
@@ -165,10 +166,4 @@ func (s *Subtopology) copartition(wanted map[string]int32, partitions func(strin
 }
 
 // SummarizeTopics names the first few of a list of topics.
-func SummarizeTopics(topics []string) string {
-	const shown = 3
-	if len(topics) <= shown {
-		return strings.Join(topics, ", ")
-	}
-	return fmt.Sprintf("%s and %d more", strings.Join(topics[:shown], ", "), len(topics)-shown)
-}
+func SummarizeTopics(topics []string) string { return plural.Few(topics, 3) }

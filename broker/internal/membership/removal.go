@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
@@ -200,10 +199,7 @@ func heldTopics(im *metadata.Image, node model.NodeID) string {
 			}
 		}
 	}
-	if more := len(names) - namedTopics; more > 0 {
-		return strings.Join(names[:namedTopics], ", ") + fmt.Sprintf(" and %d more", more)
-	}
-	return strings.Join(names, ", ")
+	return plural.Few(names, namedTopics)
 }
 
 // racks names the topics that have replicas on live, leaving nodes, and that the remaining nodes would hold in fewer

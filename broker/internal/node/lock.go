@@ -11,6 +11,7 @@ import (
 
 	"github.com/ister-mq/ister/broker/internal/controlplane"
 	"github.com/ister-mq/ister/broker/internal/vfs"
+	"github.com/ister-mq/ister/internal/leaf/plural"
 )
 
 // ownNames are what a node makes in its data directory.
@@ -65,8 +66,9 @@ func mayBeFormatted(fsys vfs.FS, dir string) error {
 	if len(foreign) > 0 {
 		return &controlplane.Error{
 			Code: controlplane.CodeDataDirForeign, ExitStatus: controlplane.ExitWrongIdentity,
-			Message: fmt.Sprintf("data directory %s is not a broker's and not empty: it holds %s", dir, some(foreign)),
-			Advice:  "give a --data-dir that is empty or does not exist; nothing was changed in this one",
+			Message: fmt.Sprintf("data directory %s is not a broker's and not empty: it holds %s",
+				dir, plural.Few(foreign, 3)),
+			Advice: "give a --data-dir that is empty or does not exist; nothing was changed in this one",
 		}
 	}
 	for _, kept := range []struct{ name, what string }{{"logs", "partition logs"}, {"raft", "cluster state"}} {
@@ -79,13 +81,4 @@ func mayBeFormatted(fsys vfs.FS, dir string) error {
 		}
 	}
 	return nil
-}
-
-// some names the first few of many.
-func some(names []string) string {
-	const shown = 3
-	if len(names) <= shown {
-		return strings.Join(names, ", ")
-	}
-	return fmt.Sprintf("%s and %d more", strings.Join(names[:shown], ", "), len(names)-shown)
 }

@@ -11,6 +11,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/dustin/go-humanize"
+
 	"github.com/ister-mq/ister/internal/leaf/xslices"
 )
 
@@ -23,13 +25,7 @@ func number(v float64) string {
 }
 
 // count has commas between the thousands.
-func count(n int) string {
-	digits := strconv.Itoa(n)
-	for at := len(digits) - 3; at > 0; at -= 3 {
-		digits = digits[:at] + "," + digits[at:]
-	}
-	return digits
-}
+func count(n int) string { return humanize.Comma(int64(n)) }
 
 func (f figure) format(value float64) string {
 	if f.isNone || value == 0 {

@@ -1,8 +1,9 @@
-// Package plural counts things in English sentences.
+// Package plural counts and lists things in English sentences.
 package plural
 
 import (
 	"fmt"
+	"strings"
 
 	"github.com/dustin/go-humanize/english"
 )
@@ -14,4 +15,12 @@ func Count[N ~int | ~int32 | ~int64](n N, noun string) string { return Phrase(n,
 // Phrase is Count for words whose plural follows no rule, such as "record was" and "records were".
 func Phrase[N ~int | ~int32 | ~int64](n N, one, many string) string {
 	return fmt.Sprintf("%d %s", n, english.PluralWord(int(n), one, many))
+}
+
+// Few lists the first names, and counts the others: "a, b and 3 more".
+func Few(names []string, shown int) string {
+	if more := len(names) - shown; more > 0 {
+		return fmt.Sprintf("%s and %d more", strings.Join(names[:shown], ", "), more)
+	}
+	return strings.Join(names, ", ")
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/ister-mq/ister/internal/leaf/xslices"
 	"github.com/ister-mq/ister/internal/runfile"
@@ -173,14 +172,6 @@ func (e *engine) bystanders(ctx context.Context) map[*spec.Step]bool {
 		}
 	}
 	return hasMissed
-}
-
-// fewOf lists the first few names, and counts the others.
-func fewOf(names []string) string {
-	if len(names) <= namedMax {
-		return strings.Join(names, ", ")
-	}
-	return fmt.Sprintf("%s and %d more", strings.Join(names[:namedMax], ", "), len(names)-namedMax)
 }
 
 // nameOfSlot is "orders/3", or as much of that as is known.

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ister-mq/ister/internal/leaf/plural"
 	"github.com/ister-mq/ister/internal/runfile"
 	"github.com/ister-mq/ister/scenarios/internal/spec"
 	"github.com/ister-mq/ister/scenarios/internal/verb"
@@ -36,7 +37,7 @@ func (e *engine) findOffline(ctx context.Context) {
 		e.hold(aboutLeaders)
 		return
 	}
-	why := fewOf(found.Names) + " offline at the end"
+	why := plural.Few(found.Names, namedMax) + " offline at the end"
 	if err != nil {
 		why = "the cluster does not say whether any is offline: " + short(err.Error())
 	}

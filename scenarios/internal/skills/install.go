@@ -8,6 +8,8 @@ import (
 	"path"
 	"path/filepath"
 	"strings"
+
+	"github.com/ister-mq/ister/internal/leaf/plural"
 )
 
 const (
@@ -54,7 +56,7 @@ func Install(files fs.FS, dirs []string, force bool) (Installation, error) {
 			return done, err
 		}
 		if len(found.different) > 0 && !force {
-			return done, fmt.Errorf("%s: %w: %s", dir, ErrDifferent, someOf(found.different))
+			return done, fmt.Errorf("%s: %w: %s", dir, ErrDifferent, plural.Few(found.different, namedMax))
 		}
 		changes = append(changes, found.changes...)
 		done.Kept += found.kept
@@ -102,13 +104,6 @@ func compare(all []bundled, dir string) (comparison, error) {
 func isCheckout(dir string) bool {
 	top, err := filepath.EvalSymlinks(filepath.Join(dir, topName))
 	return err == nil && moduleName(os.DirFS(filepath.Join(top, "../.."))) == topName
-}
-
-func someOf(names []string) string {
-	if len(names) <= namedMax {
-		return strings.Join(names, ", ")
-	}
-	return fmt.Sprintf("%s and %d more", strings.Join(names[:namedMax], ", "), len(names)-namedMax)
 }
 
 // write puts a file at its path. Where the system refuses a symbolic link, as Windows does, it writes a copy instead.

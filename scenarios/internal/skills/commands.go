@@ -82,6 +82,8 @@ func (tree *Tree) CheckWords(words []string, groupsToo bool) string {
 	}
 	var root *cobra.Command
 	switch name, next := path.Base(words[0]), words[1]; {
+	case name == "ister" && next == "practice" && len(words) == 2: // This group is a command by itself too.
+		return ""
 	case name == "make" && tree.targets != nil:
 		return tree.checkMake(words[1:])
 	case name == "ister" && next == "admin":

@@ -55,7 +55,7 @@ func startBenchQueue(b *testing.B, isOrdered bool) *benchQueue {
 		must(nil, err)
 		started.Go(func() (err error) {
 			if brokers[i], err = New(config, Options{Version: "test"}); err == nil {
-				b.Cleanup(brokers[i].node.Kill)
+				b.Cleanup(brokers[i].Kill)
 			}
 			return err
 		})

@@ -11,7 +11,6 @@ import (
 	"github.com/ister-mq/ister/admin/client"
 	"github.com/ister-mq/ister/admin/ops"
 	"github.com/ister-mq/ister/internal/leaf/plural"
-	"github.com/ister-mq/ister/internal/leaf/timeleft"
 	"github.com/ister-mq/ister/internal/leaf/xslices"
 )
 
@@ -270,10 +269,8 @@ func kindOf(op *adminv1.Operation) string {
 
 func describeOperation(op *adminv1.Operation) string {
 	text := fmt.Sprintf("%s (%s) is %s: %d of %s done", operationName(op.GetOperationId()), kindOf(op), op.GetState(), op.GetMovesDone(), plural.Count(op.GetMovesTotal(), "move"))
-	if op.GetState() == adminv1.Operation_RUNNING && op.GetStartedAt() != nil {
-		if left, isKnown := timeleft.Estimate(op, timeleft.Work{}, time.Since(op.GetStartedAt().AsTime())); isKnown {
-			text += fmt.Sprintf(", about %s left", max(left.Round(time.Second), time.Second))
-		}
+	if pace := ops.Pace(op); pace != "" {
+		text += ", " + pace
 	}
 	if op.GetReason() != "" {
 		text += fmt.Sprintf("; %s: %s", op.GetReason(), op.GetMessage())

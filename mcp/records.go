@@ -38,6 +38,7 @@ type shownRecord struct {
 	Partition int32     `json:"partition"`
 	Offset    int64     `json:"offset"`
 	Time      time.Time `json:"time"`
+	TimeNote  string    `json:"time_note,omitempty"`
 	// A key or a value is a string, null, or {"base64": ...} where it is not UTF-8.
 	Key     any     `json:"key"`
 	Value   any     `json:"value"`
@@ -260,7 +261,8 @@ func showRecord(r *kgo.Record, most int) shownRecord {
 		}
 		return map[string][]byte{"base64": part}
 	}
-	out := shownRecord{Partition: r.Partition, Offset: r.Offset, Time: r.Timestamp.UTC()}
+	out := shownRecord{Partition: r.Partition, Offset: r.Offset}
+	out.Time, out.TimeNote = records.TimeOf(r)
 	out.Key, out.Value = show(r.Key), show(r.Value)
 	for i, h := range r.Headers {
 		if pair := []any{show([]byte(h.Key)), show(h.Value)}; i < headersShown {
@@ -312,7 +314,11 @@ func writeTopic(ctx context.Context, s *Server, in input) (*answer, error) {
 		return nil, err
 	}
 	if results := producer.ProduceSync(ctx, batch...); results.FirstErr() != nil {
-		return nil, writeFailure(batch, results, &refusals)
+		f := writeFailure(batch, results, &refusals)
+		if errors.Is(results.FirstErr(), kerr.InvalidRecord) {
+			f.Advice = records.WhyInvalid(topic, len(keys) == 0)
+		}
+		return nil, f
 	}
 	out := writtenRecords{Topic: topic.GetName()}
 	for _, r := range batch {
@@ -328,7 +334,7 @@ func writeTopic(ctx context.Context, s *Server, in input) (*answer, error) {
 // is not looked up, since another producer may write one at any moment.
 func (s *Server) mayReplaceKeys(in input, topic *adminv1.Topic) error {
 	keys := slices.Compact(slices.Sorted(slices.Values(in.texts("keys"))))
-	policy := cmp.Or(topic.GetConfig()["cleanup.policy"], topic.GetInherited().GetConfig()["cleanup.policy"])
+	policy := records.Setting(topic, "cleanup.policy")
 	if len(keys) == 0 || !strings.Contains(policy, "compact") {
 		return nil
 	}

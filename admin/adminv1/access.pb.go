@@ -82,7 +82,10 @@ type GetAccessResponse struct {
 	KafkaAddress string `protobuf:"bytes,6,opt,name=kafka_address,json=kafkaAddress,proto3" json:"kafka_address,omitempty"`
 	// findings are about the first stored ACLs and quotas that never match. They are given on request, to a caller who
 	// may list ACLs.
-	Findings      []*Finding `protobuf:"bytes,7,rep,name=findings,proto3" json:"findings,omitempty"`
+	Findings []*Finding `protobuf:"bytes,7,rep,name=findings,proto3" json:"findings,omitempty"`
+	// may_write says whether who asks may write to at least one topic, and so register its schemas. It
+	// is absent while authorization is off.
+	MayWrite      *bool `protobuf:"varint,8,opt,name=may_write,json=mayWrite,proto3,oneof" json:"may_write,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -164,6 +167,13 @@ func (x *GetAccessResponse) GetFindings() []*Finding {
 		return x.Findings
 	}
 	return nil
+}
+
+func (x *GetAccessResponse) GetMayWrite() bool {
+	if x != nil && x.MayWrite != nil {
+		return *x.MayWrite
+	}
+	return false
 }
 
 type SwitchAccessRequest struct {
@@ -1900,7 +1910,7 @@ const file_admin_adminv1_access_proto_rawDesc = "" +
 	"\n" +
 	"\x1aadmin/adminv1/access.proto\x12\x0eister.admin.v1\x1a\x1badmin/adminv1/refusal.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"(\n" +
 	"\x10GetAccessRequest\x12\x14\n" +
-	"\x05check\x18\x01 \x01(\bR\x05check\"\xe5\x01\n" +
+	"\x05check\x18\x01 \x01(\bR\x05check\"\x95\x02\n" +
 	"\x11GetAccessResponse\x12\x18\n" +
 	"\aenabled\x18\x01 \x01(\bR\aenabled\x12\x1c\n" +
 	"\tprincipal\x18\x02 \x01(\tR\tprincipal\x12\x14\n" +
@@ -1908,7 +1918,10 @@ const file_admin_adminv1_access_proto_rawDesc = "" +
 	"\x06admins\x18\x04 \x03(\tR\x06admins\x12\x10\n" +
 	"\x03may\x18\x05 \x03(\tR\x03may\x12#\n" +
 	"\rkafka_address\x18\x06 \x01(\tR\fkafkaAddress\x123\n" +
-	"\bfindings\x18\a \x03(\v2\x17.ister.admin.v1.FindingR\bfindings\"/\n" +
+	"\bfindings\x18\a \x03(\v2\x17.ister.admin.v1.FindingR\bfindings\x12 \n" +
+	"\tmay_write\x18\b \x01(\bH\x00R\bmayWrite\x88\x01\x01B\f\n" +
+	"\n" +
+	"_may_write\"/\n" +
 	"\x13SwitchAccessRequest\x12\x18\n" +
 	"\aenabled\x18\x01 \x01(\bR\aenabled\"0\n" +
 	"\x14SwitchAccessResponse\x12\x18\n" +
@@ -2152,6 +2165,7 @@ func file_admin_adminv1_access_proto_init() {
 		return
 	}
 	file_admin_adminv1_refusal_proto_init()
+	file_admin_adminv1_access_proto_msgTypes[1].OneofWrappers = []any{}
 	file_admin_adminv1_access_proto_msgTypes[4].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{

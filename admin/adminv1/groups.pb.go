@@ -536,8 +536,11 @@ type ResetOffsetsRequest struct {
 	//	*ResetOffsetsRequest_ToOffset
 	//	*ResetOffsetsRequest_ToTime
 	//	*ResetOffsetsRequest_ShiftBy
-	Target        isResetOffsetsRequest_Target `protobuf_oneof:"target"`
-	DryRun        bool                         `protobuf:"varint,8,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	Target isResetOffsetsRequest_Target `protobuf_oneof:"target"`
+	DryRun bool                         `protobuf:"varint,8,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	// previewed, if given, is the response of a dry run of the same request. The offsets become exactly
+	// those. If the group has moved since then, the reset is refused with STALE_REVISION.
+	Previewed     []*ResetPosition `protobuf:"bytes,9,rep,name=previewed,proto3" json:"previewed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -643,6 +646,13 @@ func (x *ResetOffsetsRequest) GetDryRun() bool {
 		return x.DryRun
 	}
 	return false
+}
+
+func (x *ResetOffsetsRequest) GetPreviewed() []*ResetPosition {
+	if x != nil {
+		return x.Previewed
+	}
+	return nil
 }
 
 type isResetOffsetsRequest_Target interface {
@@ -1088,7 +1098,7 @@ const file_admin_adminv1_groups_proto_rawDesc = "" +
 	"\x14DescribeGroupRequest\x12\x19\n" +
 	"\bgroup_id\x18\x01 \x01(\tR\agroupId\"D\n" +
 	"\x15DescribeGroupResponse\x12+\n" +
-	"\x05group\x18\x01 \x01(\v2\x15.ister.admin.v1.GroupR\x05group\"\xa0\x02\n" +
+	"\x05group\x18\x01 \x01(\v2\x15.ister.admin.v1.GroupR\x05group\"\xdd\x02\n" +
 	"\x13ResetOffsetsRequest\x12\x19\n" +
 	"\bgroup_id\x18\x01 \x01(\tR\agroupId\x12\x16\n" +
 	"\x06topics\x18\x02 \x03(\tR\x06topics\x12!\n" +
@@ -1098,7 +1108,8 @@ const file_admin_adminv1_groups_proto_rawDesc = "" +
 	"\tto_offset\x18\x05 \x01(\x03H\x00R\btoOffset\x125\n" +
 	"\ato_time\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampH\x00R\x06toTime\x12\x1b\n" +
 	"\bshift_by\x18\a \x01(\x03H\x00R\ashiftBy\x12\x17\n" +
-	"\adry_run\x18\b \x01(\bR\x06dryRunB\b\n" +
+	"\adry_run\x18\b \x01(\bR\x06dryRun\x12;\n" +
+	"\tpreviewed\x18\t \x03(\v2\x1d.ister.admin.v1.ResetPositionR\tpreviewedB\b\n" +
 	"\x06target\"l\n" +
 	"\x14ResetOffsetsResponse\x12;\n" +
 	"\tpositions\x18\x01 \x03(\v2\x1d.ister.admin.v1.ResetPositionR\tpositions\x12\x17\n" +
@@ -1184,25 +1195,26 @@ var file_admin_adminv1_groups_proto_depIdxs = []int32{
 	0,  // 8: ister.admin.v1.ListGroupsResponse.groups:type_name -> ister.admin.v1.Group
 	0,  // 9: ister.admin.v1.DescribeGroupResponse.group:type_name -> ister.admin.v1.Group
 	18, // 10: ister.admin.v1.ResetOffsetsRequest.to_time:type_name -> google.protobuf.Timestamp
-	9,  // 11: ister.admin.v1.ResetOffsetsResponse.positions:type_name -> ister.admin.v1.ResetPosition
-	17, // 12: ister.admin.v1.ResetPosition.from:type_name -> google.protobuf.Int64Value
-	15, // 13: ister.admin.v1.AlterGroupRequest.config:type_name -> ister.admin.v1.AlterGroupRequest.ConfigEntry
-	16, // 14: ister.admin.v1.AlterGroupResponse.config:type_name -> ister.admin.v1.AlterGroupResponse.ConfigEntry
-	3,  // 15: ister.admin.v1.GroupsService.ListGroups:input_type -> ister.admin.v1.ListGroupsRequest
-	5,  // 16: ister.admin.v1.GroupsService.DescribeGroup:input_type -> ister.admin.v1.DescribeGroupRequest
-	7,  // 17: ister.admin.v1.GroupsService.ResetOffsets:input_type -> ister.admin.v1.ResetOffsetsRequest
-	10, // 18: ister.admin.v1.GroupsService.AlterGroup:input_type -> ister.admin.v1.AlterGroupRequest
-	12, // 19: ister.admin.v1.GroupsService.DeleteGroup:input_type -> ister.admin.v1.DeleteGroupRequest
-	4,  // 20: ister.admin.v1.GroupsService.ListGroups:output_type -> ister.admin.v1.ListGroupsResponse
-	6,  // 21: ister.admin.v1.GroupsService.DescribeGroup:output_type -> ister.admin.v1.DescribeGroupResponse
-	8,  // 22: ister.admin.v1.GroupsService.ResetOffsets:output_type -> ister.admin.v1.ResetOffsetsResponse
-	11, // 23: ister.admin.v1.GroupsService.AlterGroup:output_type -> ister.admin.v1.AlterGroupResponse
-	13, // 24: ister.admin.v1.GroupsService.DeleteGroup:output_type -> ister.admin.v1.DeleteGroupResponse
-	20, // [20:25] is the sub-list for method output_type
-	15, // [15:20] is the sub-list for method input_type
-	15, // [15:15] is the sub-list for extension type_name
-	15, // [15:15] is the sub-list for extension extendee
-	0,  // [0:15] is the sub-list for field type_name
+	9,  // 11: ister.admin.v1.ResetOffsetsRequest.previewed:type_name -> ister.admin.v1.ResetPosition
+	9,  // 12: ister.admin.v1.ResetOffsetsResponse.positions:type_name -> ister.admin.v1.ResetPosition
+	17, // 13: ister.admin.v1.ResetPosition.from:type_name -> google.protobuf.Int64Value
+	15, // 14: ister.admin.v1.AlterGroupRequest.config:type_name -> ister.admin.v1.AlterGroupRequest.ConfigEntry
+	16, // 15: ister.admin.v1.AlterGroupResponse.config:type_name -> ister.admin.v1.AlterGroupResponse.ConfigEntry
+	3,  // 16: ister.admin.v1.GroupsService.ListGroups:input_type -> ister.admin.v1.ListGroupsRequest
+	5,  // 17: ister.admin.v1.GroupsService.DescribeGroup:input_type -> ister.admin.v1.DescribeGroupRequest
+	7,  // 18: ister.admin.v1.GroupsService.ResetOffsets:input_type -> ister.admin.v1.ResetOffsetsRequest
+	10, // 19: ister.admin.v1.GroupsService.AlterGroup:input_type -> ister.admin.v1.AlterGroupRequest
+	12, // 20: ister.admin.v1.GroupsService.DeleteGroup:input_type -> ister.admin.v1.DeleteGroupRequest
+	4,  // 21: ister.admin.v1.GroupsService.ListGroups:output_type -> ister.admin.v1.ListGroupsResponse
+	6,  // 22: ister.admin.v1.GroupsService.DescribeGroup:output_type -> ister.admin.v1.DescribeGroupResponse
+	8,  // 23: ister.admin.v1.GroupsService.ResetOffsets:output_type -> ister.admin.v1.ResetOffsetsResponse
+	11, // 24: ister.admin.v1.GroupsService.AlterGroup:output_type -> ister.admin.v1.AlterGroupResponse
+	13, // 25: ister.admin.v1.GroupsService.DeleteGroup:output_type -> ister.admin.v1.DeleteGroupResponse
+	21, // [21:26] is the sub-list for method output_type
+	16, // [16:21] is the sub-list for method input_type
+	16, // [16:16] is the sub-list for extension type_name
+	16, // [16:16] is the sub-list for extension extendee
+	0,  // [0:16] is the sub-list for field type_name
 }
 
 func init() { file_admin_adminv1_groups_proto_init() }

@@ -1086,7 +1086,7 @@ type Move struct {
 	BytesTotal  int64  `protobuf:"varint,9,opt,name=bytes_total,json=bytesTotal,proto3" json:"bytes_total,omitempty"`
 	BytesDone   int64  `protobuf:"varint,10,opt,name=bytes_done,json=bytesDone,proto3" json:"bytes_done,omitempty"`
 	OperationId uint64 `protobuf:"varint,11,opt,name=operation_id,json=operationId,proto3" json:"operation_id,omitempty"`
-	// bytes_per_second is the average since the copying began, and seconds_left an
+	// bytes_per_second is the average of the last few seconds, and seconds_left an
 	// estimate from that; null when unknown.
 	BytesPerSecond *wrapperspb.Int64Value `protobuf:"bytes,70,opt,name=bytes_per_second,json=bytesPerSecond,proto3" json:"bytes_per_second,omitempty"`
 	SecondsLeft    *wrapperspb.Int64Value `protobuf:"bytes,71,opt,name=seconds_left,json=secondsLeft,proto3" json:"seconds_left,omitempty"`
@@ -1456,9 +1456,16 @@ type Operation struct {
 	Revision uint64 `protobuf:"varint,17,opt,name=revision,proto3" json:"revision,omitempty"`
 	NodeId   int32  `protobuf:"varint,18,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
 	// bytes_stored is the sum over its moves.
-	BytesStored   *int64 `protobuf:"varint,19,opt,name=bytes_stored,json=bytesStored,proto3,oneof" json:"bytes_stored,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	BytesStored *int64 `protobuf:"varint,19,opt,name=bytes_stored,json=bytesStored,proto3,oneof" json:"bytes_stored,omitempty"`
+	// bytes_per_second is what a live operation has copied in the last few seconds, and seconds_left
+	// an estimate from that. They are absent while unknown, as just after a change of the throttle.
+	BytesPerSecond *int64 `protobuf:"varint,20,opt,name=bytes_per_second,json=bytesPerSecond,proto3,oneof" json:"bytes_per_second,omitempty"`
+	SecondsLeft    *int64 `protobuf:"varint,21,opt,name=seconds_left,json=secondsLeft,proto3,oneof" json:"seconds_left,omitempty"`
+	// throttle_bytes_per_second is the fixed throttle of each broker. It is absent without one, and
+	// once the operation has ended.
+	ThrottleBytesPerSecond *int64 `protobuf:"varint,22,opt,name=throttle_bytes_per_second,json=throttleBytesPerSecond,proto3,oneof" json:"throttle_bytes_per_second,omitempty"`
+	unknownFields          protoimpl.UnknownFields
+	sizeCache              protoimpl.SizeCache
 }
 
 func (x *Operation) Reset() {
@@ -1620,6 +1627,27 @@ func (x *Operation) GetNodeId() int32 {
 func (x *Operation) GetBytesStored() int64 {
 	if x != nil && x.BytesStored != nil {
 		return *x.BytesStored
+	}
+	return 0
+}
+
+func (x *Operation) GetBytesPerSecond() int64 {
+	if x != nil && x.BytesPerSecond != nil {
+		return *x.BytesPerSecond
+	}
+	return 0
+}
+
+func (x *Operation) GetSecondsLeft() int64 {
+	if x != nil && x.SecondsLeft != nil {
+		return *x.SecondsLeft
+	}
+	return 0
+}
+
+func (x *Operation) GetThrottleBytesPerSecond() int64 {
+	if x != nil && x.ThrottleBytesPerSecond != nil {
+		return *x.ThrottleBytesPerSecond
 	}
 	return 0
 }
@@ -2104,7 +2132,7 @@ const file_admin_adminv1_types_proto_rawDesc = "" +
 	"\rreplica_moves\x18\a \x01(\x05R\freplicaMoves\x12!\n" +
 	"\fleader_moves\x18\b \x01(\x05R\vleaderMoves\x12&\n" +
 	"\fbytes_stored\x18\t \x01(\x03H\x00R\vbytesStored\x88\x01\x01B\x0f\n" +
-	"\r_bytes_stored\"\xf3\a\n" +
+	"\r_bytes_stored\"\xce\t\n" +
 	"\tOperation\x12!\n" +
 	"\foperation_id\x18\x01 \x01(\x04R\voperationId\x122\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x1e.ister.admin.v1.Operation.KindR\x04kind\x125\n" +
@@ -2131,7 +2159,10 @@ const file_admin_adminv1_types_proto_rawDesc = "" +
 	"\x05moves\x18\x10 \x03(\v2\x14.ister.admin.v1.MoveR\x05moves\x12\x1a\n" +
 	"\brevision\x18\x11 \x01(\x04R\brevision\x12\x17\n" +
 	"\anode_id\x18\x12 \x01(\x05R\x06nodeId\x12&\n" +
-	"\fbytes_stored\x18\x13 \x01(\x03H\x00R\vbytesStored\x88\x01\x01\"\x97\x01\n" +
+	"\fbytes_stored\x18\x13 \x01(\x03H\x00R\vbytesStored\x88\x01\x01\x12-\n" +
+	"\x10bytes_per_second\x18\x14 \x01(\x03H\x01R\x0ebytesPerSecond\x88\x01\x01\x12&\n" +
+	"\fseconds_left\x18\x15 \x01(\x03H\x02R\vsecondsLeft\x88\x01\x01\x12>\n" +
+	"\x19throttle_bytes_per_second\x18\x16 \x01(\x03H\x03R\x16throttleBytesPerSecond\x88\x01\x01\"\x97\x01\n" +
 	"\x04Kind\x12\x14\n" +
 	"\x10KIND_UNSPECIFIED\x10\x00\x12\r\n" +
 	"\tREBALANCE\x10\x01\x12\n" +
@@ -2156,7 +2187,10 @@ const file_admin_adminv1_types_proto_rawDesc = "" +
 	"\n" +
 	"\x06FAILED\x10\x05\x12\r\n" +
 	"\tCANCELLED\x10\x06B\x0f\n" +
-	"\r_bytes_stored\"\xf0\x02\n" +
+	"\r_bytes_storedB\x13\n" +
+	"\x11_bytes_per_secondB\x0f\n" +
+	"\r_seconds_leftB\x1c\n" +
+	"\x1a_throttle_bytes_per_second\"\xf0\x02\n" +
 	"\x10DrainCertificate\x12\x1b\n" +
 	"\tbroker_id\x18\x01 \x01(\x05R\bbrokerId\x12\x18\n" +
 	"\aleaders\x18\x02 \x01(\x05R\aleaders\x12\x1a\n" +

@@ -11,6 +11,7 @@ import (
 	"net"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 	"unicode/utf8"
 
@@ -112,7 +113,7 @@ func (c *call) consume(o consumeOptions) error {
 	if o.group != "" {
 		c.announceKafkaChange() // It commits offsets.
 	}
-	p := &printer{left: o.count, decoder: decoder, print: c.recordPrinter(formatter)}
+	p := &printer{left: o.count, decoder: decoder, print: c.recordPrinter(formatter, strings.Contains(o.format, "%d"))}
 	polling, stop := context.WithCancelCause(c.command.Context())
 	defer stop(nil)
 	if o.untilEnd {
@@ -127,9 +128,20 @@ func (c *call) consume(o consumeOptions) error {
 }
 
 // recordPrinter writes a record in the layout of --format, or as JSON.
-func (c *call) recordPrinter(formatter *kgo.RecordFormatter) func(*kgo.Record, [2]*records.Decoded) error {
+func (c *call) recordPrinter(
+	formatter *kgo.RecordFormatter, showsTime bool,
+) func(*kgo.Record, [2]*records.Decoded) error {
 	if c.output == formatTable {
+		hasWarned := false
 		return func(r *kgo.Record, decoded [2]*records.Decoded) error {
+			if at, note := records.TimeOf(r); showsTime && note != "" {
+				r.Timestamp = at
+				if !hasWarned {
+					_, _ = fmt.Fprintf(c.stderr, "Warning: partition %d, offset %d: %s. --output json marks each such record.\n",
+						r.Partition, r.Offset, note)
+				}
+				hasWarned = true
+			}
 			_, err := c.stdout.Write(formatter.AppendRecord(nil, withJSON(r, decoded)))
 			return err
 		}
@@ -345,6 +357,7 @@ type consumed struct {
 	Partition   int32             `json:"partition"`
 	Offset      int64             `json:"offset"`
 	Time        time.Time         `json:"time"`
+	TimeNote    string            `json:"time_note,omitempty"`
 	Key         *string           `json:"key"`
 	KeyBase64   []byte            `json:"key_base64,omitempty"`
 	Value       *string           `json:"value"`
@@ -396,7 +409,8 @@ func (c consumed) record() *kgo.Record {
 }
 
 func consumedOf(r *kgo.Record) consumed {
-	out := consumed{Topic: r.Topic, Partition: r.Partition, Offset: r.Offset, Time: r.Timestamp.UTC()}
+	out := consumed{Topic: r.Topic, Partition: r.Partition, Offset: r.Offset}
+	out.Time, out.TimeNote = records.TimeOf(r)
 	out.Key, out.KeyBase64 = textOr(r.Key)
 	out.Value, out.ValueBase64 = textOr(r.Value)
 	for _, h := range r.Headers {

@@ -185,6 +185,9 @@ func printOperation(w io.Writer, op *adminv1.Operation) {
 	if op.GetBytesTotal() > 0 || op.GetBytesStored() > 0 {
 		f.add("Copied", size(op.GetBytesDone())+" of "+size(op.GetBytesTotal())+besideStored(op.GetBytesStored()))
 	}
+	if pace := ops.Pace(op); pace != "" {
+		f.add("Pace", pace)
+	}
 	f.print(w)
 	if len(op.GetMoves()) > 0 {
 		fmt.Fprintln(w)

@@ -198,7 +198,7 @@ func batchBytesOf(t target) int {
 // recordJudge refuses what the topic is sure to refuse. Sent, such a record would fail together with the good ones
 // of its batch, and while later ones are written.
 func recordJudge(t target) func(*kgo.Record) error {
-	most, needsKey := batchBytesOf(t), strings.Contains(t.topic.GetConfig()["cleanup.policy"], "compact")
+	most, needsKey := batchBytesOf(t), strings.Contains(records.Setting(t.topic, "cleanup.policy"), "compact")
 	areSettingsHidden := !t.isKafkaOnly && t.topic.GetMinInsyncReplicas() == 0
 	return func(r *kgo.Record) error {
 		bytes := len(r.Key) + len(r.Value)
@@ -254,6 +254,9 @@ func (c *call) stopped(d *delivery, t target, err error) error {
 	case errors.Is(err, kerr.InvalidRecord) && validates(t):
 		advice := "the topic validates records: write JSON with --value-schema latest, or --key-schema for keys"
 		return &usageError{message: err.Error(), advice: advice}
+	case errors.Is(err, kerr.InvalidRecord):
+		const mayLackKey = true
+		return &usageError{message: err.Error(), advice: records.WhyInvalid(t.topic, mayLackKey)}
 	case errors.Is(err, errNoKey):
 		return &usageError{message: err.Error(), advice: "give it one with --key or --format, and go on from that record"}
 	case errors.Is(err, kerr.MessageTooLarge):

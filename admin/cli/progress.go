@@ -90,8 +90,8 @@ func progressLine(look client.Progress) (stable, line string) {
 		stable += fmt.Sprintf(" (%s: %s)", op.GetReason(), op.GetMessage())
 	}
 	line = stable + ", " + round(look.Elapsed).String()
-	if look.RemainingKnown && !client.Ended(op.GetState()) {
-		line += fmt.Sprintf(", about %s left", round(look.Remaining))
+	if pace := ops.Pace(op); pace != "" {
+		line += ", " + pace
 	}
 	return stable, line
 }

@@ -168,7 +168,7 @@ func (e recordEncoders) encode(r *kgo.Record) (err error) {
 // validates reports whether the topic refuses records without a schema.
 func validates(t target) bool {
 	return slices.ContainsFunc(recordParts[:], func(part records.Part) bool {
-		mode := t.topic.GetConfig()[string(part)+".schema.validation"]
+		mode := records.Setting(t.topic, string(part)+".schema.validation")
 		return mode != "" && mode != "off"
 	})
 }

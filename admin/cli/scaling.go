@@ -54,6 +54,8 @@ its share from it. It is in service all the same.`,
 					printForecast(w, r.GetForecast())
 				case waits:
 					fmt.Fprintf(w, "Broker %d is in service%s.\n", id, c.holdings(id))
+				case r.GetAlready():
+					fmt.Fprintf(w, "Broker %d is a member already; `brokers list` shows its state.\n", id)
 				default:
 					fmt.Fprintf(w, "Broker %d was added. It catches up and gets its share by itself; `brokers list` shows how far it is.\n", id)
 				}

@@ -283,12 +283,9 @@ compatible, and 2 if it is no valid schema.`,
 func printCompatibility(w io.Writer, r client.Compatibility) {
 	if r.IsCompatible {
 		_, _ = fmt.Fprintln(w, "The schema is compatible.")
+		return
 	}
-	for _, message := range r.Messages {
-		if !strings.HasPrefix(message, "{oldSchema:") {
-			_, _ = fmt.Fprintln(w, text.Line(message))
-		}
-	}
+	_, _ = fmt.Fprintln(w, text.Line(r.Explanation()))
 }
 
 func (a *app) schemasDeleteCommand() *cobra.Command {

@@ -15,7 +15,6 @@ import (
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/adminv1/adminv1connect"
-	"github.com/ister-mq/ister/internal/leaf/timeleft"
 	"github.com/ister-mq/ister/setups/porttest"
 )
 
@@ -267,32 +266,6 @@ func TestWaitEndsOnARefusalThatStays(t *testing.T) {
 	n := newNode(t, refused(adminv1.Refusal_NOT_FOUND, "OPERATION_NOT_FOUND"))
 	if _, err := newClient(t, Options{Endpoints: []string{n.url}}).WaitOperation(context.Background(), 1, nil); !IsReason(err, "OPERATION_NOT_FOUND") {
 		t.Errorf("got %v", err)
-	}
-}
-
-func TestRemainingIsAnEstimateOfTheRate(t *testing.T) {
-	for _, c := range []struct {
-		op    *adminv1.Operation
-		want  time.Duration
-		known bool
-	}{
-		{&adminv1.Operation{BytesTotal: 100, BytesDone: 25}, 30 * time.Second, true},
-		{&adminv1.Operation{MovesTotal: 4, MovesDone: 2, BytesTotal: 0}, 10 * time.Second, true},
-		// The few bytes were copied first.
-		{&adminv1.Operation{MovesTotal: 4996, MovesDone: 996, BytesTotal: 1 << 20, BytesDone: 1 << 20}, 40 * time.Second, true},
-		// The empty replicas are done, and a throttle holds the last one back.
-		{&adminv1.Operation{MovesTotal: 5000, MovesDone: 4999, BytesTotal: 100 << 20, BytesDone: 10 << 20}, 90 * time.Second, true},
-		// Large replicas copy side by side.
-		{&adminv1.Operation{MovesTotal: 10, BytesTotal: 10 << 30, BytesDone: 5 << 30}, 10 * time.Second, true},
-		{&adminv1.Operation{MovesTotal: 4, MovesDone: 1, MovesFailed: 1}, 10 * time.Second, true},
-		{&adminv1.Operation{MovesTotal: 1, BytesTotal: 1 << 50, BytesDone: 1}, 0, false},
-		{&adminv1.Operation{MovesTotal: 4}, 0, false},
-		{&adminv1.Operation{}, 0, false},
-		{&adminv1.Operation{BytesTotal: 1, BytesDone: 2}, 0, false},
-	} {
-		if got, known := timeleft.Estimate(c.op, timeleft.Work{}, 10*time.Second); got != c.want || known != c.known {
-			t.Errorf("%v: got %v %v, expected %v %v", c.op, got, known, c.want, c.known)
-		}
 	}
 }
 

@@ -25,6 +25,7 @@
 //	retry.go   endpoints and what is tried again
 //	schemas.go  the calls of a schema registry
 //	schemas_transport.go  how they reach this cluster's registry or another one, and their errors
+//	schemas_causes.go  why a schema is incompatible, in words
 //	schemas_export.go  export and import of a whole registry
 //	token.go   tokens that are replaced in their file, and how Kafka clients present a token
 //	verify.go  comparing replicas, part by part

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/ister-mq/ister/admin/adminv1"
-	"github.com/ister-mq/ister/internal/leaf/timeleft"
 )
 
 const (
@@ -22,9 +21,6 @@ type operationPoll struct {
 
 	moves   []*adminv1.Move
 	movesAt time.Time
-	// first is what was done when the operation was first seen, perhaps long after its start.
-	first   timeleft.Work
-	firstAt time.Time
 }
 
 // next returns the operation as it is now. A long plan is read from the list of live operations, which has no moves.
@@ -45,13 +41,5 @@ func (p *operationPoll) next(ctx context.Context) (*adminv1.Operation, error) {
 	}
 	op := answer.GetOperation()
 	p.moves, p.movesAt = op.GetMoves(), time.Now()
-	if p.firstAt.IsZero() {
-		p.first, p.firstAt = timeleft.Done(op), time.Now()
-	}
 	return op, nil
-}
-
-// remaining estimates the time left from the progress since the first poll.
-func (p *operationPoll) remaining(op *adminv1.Operation) (time.Duration, bool) {
-	return timeleft.Estimate(op, p.first, time.Since(p.firstAt))
 }

@@ -10,8 +10,7 @@ import (
 	"github.com/ister-mq/ister/admin/adminv1/adminv1connect"
 )
 
-// steadyOperation has 50,000 moves, of which ten end in each millisecond. Its few bytes were copied first. With fewer
-// moves, the rounding to whole ones would spoil the estimate of an early poll.
+// steadyOperation has 50,000 moves, of which ten end in each millisecond.
 type steadyOperation struct {
 	adminv1connect.OperationsServiceClient
 	endsAt    time.Time
@@ -23,6 +22,7 @@ func (s *steadyOperation) now() *adminv1.Operation {
 	op := &adminv1.Operation{
 		OperationId: 1, State: adminv1.Operation_RUNNING,
 		MovesTotal: 50_000, MovesDone: 50_000 - left, BytesTotal: 100, BytesDone: 100,
+		SecondsLeft: new(int64(left / 10_000)),
 	}
 	if left == 0 {
 		op.State = adminv1.Operation_SUCCEEDED
@@ -52,7 +52,7 @@ func TestWaitForALongPlanTellsTheTimeLeftWithoutFetchingThePlan(t *testing.T) {
 		c := &Client{Operations: server}
 		_, err := c.WaitOperation(t.Context(), 1, func(p Progress) {
 			left := max(0, time.Until(server.endsAt))
-			if p.Elapsed > 0 && (!p.RemainingKnown || (p.Remaining-left).Abs() > 50*time.Millisecond) {
+			if !p.RemainingKnown || p.Remaining != left.Truncate(time.Second) {
 				t.Errorf("after %v, %v are left, expected %v", p.Elapsed, p.Remaining, left)
 			}
 			if len(p.Operation.GetMoves()) == 0 {

@@ -195,5 +195,8 @@ func schemaRefusal(endpoint string, status int, body []byte) *Refusal {
 	if r.Message = strings.TrimSuffix(answer.Message, "."); r.Message == "" {
 		r.Message = fmt.Sprintf("%s answered with HTTP status %d", endpoint, status)
 	}
+	if r.Reason == "INCOMPATIBLE_SCHEMA" {
+		r.Message = explainIncompatible(r.Message)
+	}
 	return &r
 }

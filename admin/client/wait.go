@@ -14,7 +14,7 @@ type Progress struct {
 	// older than its counts.
 	Operation *adminv1.Operation
 	Elapsed   time.Duration
-	// Remaining is an estimate from the rate so far; Known false without one.
+	// Remaining is the controller's estimate from the present rate; Known false without one.
 	Remaining      time.Duration
 	RemainingKnown bool
 	// Err is set when this look failed and the wait goes on, such as during a
@@ -57,7 +57,7 @@ func (c *Client) WaitOperation(ctx context.Context, id uint64, progress func(Pro
 		if err == nil {
 			last, lastGood = op, time.Now()
 			look.Operation = last
-			look.Remaining, look.RemainingKnown = poll.remaining(last)
+			look.Remaining, look.RemainingKnown = time.Duration(op.GetSecondsLeft())*time.Second, op.SecondsLeft != nil
 		} else if !transient(err) || time.Since(lastGood) > lookFailuresFor {
 			return last, err
 		}

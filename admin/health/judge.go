@@ -112,7 +112,7 @@ func (j *judge) add(o object, f Finding) {
 	if f.Object = o.name; o.Subject != (Subject{}) {
 		f.Subjects = []Subject{o.Subject}
 	}
-	if action, helps := actions[f.Code]; helps {
+	if action, helps := actions[f.Code]; helps && f.Next == "" {
 		f.Next = action.String()
 	}
 	j.report.Findings = append(j.report.Findings, f)

@@ -8,7 +8,9 @@ import (
 	"strings"
 
 	"github.com/ister-mq/ister/admin/adminv1"
+	"github.com/ister-mq/ister/admin/client"
 	"github.com/ister-mq/ister/internal/leaf/advice"
+	"github.com/ister-mq/ister/internal/leaf/xslices"
 )
 
 // brokers checks that each is alive, ready and active.
@@ -135,13 +137,34 @@ func (j *judge) leaves(id int32) bool {
 	return slices.ContainsFunc(j.facts.Members.GetMembers(), func(m *adminv1.Member) bool { return m.GetNodeId() == id && m.GetGoal() == "leave" })
 }
 
+// liveUnload finds the operation that drains a broker.
+func (j *judge) liveUnload(id int32) (*adminv1.Operation, bool) {
+	return xslices.Find(j.facts.Operations.GetOperations(), func(op *adminv1.Operation) bool {
+		return op.GetKind() == adminv1.Operation_UNLOAD && op.GetNodeId() == id && !client.Ended(op.GetState())
+	})
+}
+
 // state tells of a broker that runs and takes no partitions.
 func (j *judge) state(b *adminv1.Broker) {
 	id, object, state := b.GetBrokerId(), node(b.GetBrokerId()), strings.ToLower(b.GetState().String())
+	unload, isUnloading := j.liveUnload(id)
 	switch {
 	case j.leaves(id):
 		j.found(Info, "BROKER_LEAVING", object, fmt.Sprintf("`cluster decommission %d --wait` follows it, and with --cancel takes it back", id), "broker %d is being removed; %d of its replicas are left to move", id, b.GetReplicas())
 	case b.GetState() == adminv1.Node_ACTIVE:
+	case isUnloading: // It cannot be activated meanwhile.
+		name := fmt.Sprintf("op-%d", unload.GetOperationId())
+		steps := advice.Advice{
+			advice.Run("%s follows it", "cluster", "operations", "show", name, "--wait"),
+			advice.Run(", and %s stops it", "cluster", "operations", "cancel", name).If("it is to keep its partitions"),
+		}
+		object.Operation = unload.GetOperationId()
+		j.add(object, Finding{
+			Code: "BROKER_NOT_ACTIVE", Severity: Info, Remedy: steps.String(), Steps: steps,
+			Next: adminv1.NextAction_SHOW_OPERATION.String(),
+			Message: fmt.Sprintf("broker %d is being drained by %s; it still holds %d of its replicas",
+				id, name, b.GetReplicas()),
+		})
 	case b.GetState() == adminv1.Node_JOINING && b.GetEndpoints().GetAdmin() != "":
 		j.found(Info, "BROKER_NOT_ACTIVE", object, fmt.Sprintf("`brokers add %s --wait` brings it into service", b.GetEndpoints().GetAdmin()), "broker %d was added and takes no partitions yet", id)
 	default:

@@ -267,3 +267,17 @@ func TestAnEmptyBrokerOfASmallClusterIsAnImbalance(t *testing.T) {
 		t.Errorf("%+v", r.Findings)
 	}
 }
+
+// The controller refuses to activate a broker while an operation drains it.
+func TestADrainingBrokerLeadsToItsOperation(t *testing.T) {
+	f := well()
+	f.Brokers[0].State = adminv1.Node_DRAINING
+	f.Operations.Operations = []*adminv1.Operation{
+		{OperationId: 7, Kind: adminv1.Operation_UNLOAD, State: adminv1.Operation_RUNNING, NodeId: 1},
+	}
+	found := Judge(f).Findings[0]
+	isFollowed := found.Next == "SHOW_OPERATION" && found.Subjects[0].Operation == 7
+	if !isFollowed || !strings.Contains(found.Remedy, "operations cancel op-7") {
+		t.Errorf("got %+v", found)
+	}
+}

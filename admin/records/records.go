@@ -53,12 +53,14 @@ type Query struct {
 	Topic     string // as Kafka clients name it
 	Partition int32
 	From      string
-	// Contains keeps the records that have this text in their key, their value or a header. It cannot be combined with
-	// Latest.
+	// Contains keeps the records that have this text in their key, their value or a header, which is name=value. It
+	// cannot be combined with Latest.
 	Contains string
 	// In limits Contains to one of Fields; "" is all.
 	In    string
 	Limit int // at least 1
+	// ShowsHex lets Contains be found in the hexadecimal digits of what is neither text nor decoded, too.
+	ShowsHex bool
 	// Codec lets Contains be found in the JSON of keys and values that have a schema, too. It may be nil.
 	Codec *Codec
 	// Until is when to stop and return what there is, with Remaining above 0. Zero is never.
@@ -363,17 +365,25 @@ func detach(record *kgo.Record) *kgo.Record {
 }
 
 func (r *reader) isWanted(ctx context.Context, record *kgo.Record) bool {
-	text := []byte(r.query.Contains)
-	has := func(field string, b []byte) bool {
-		return (r.query.In == "" || r.query.In == field) && bytes.Contains(b, text)
+	q, text := r.query, []byte(r.query.Contains)
+	isSearched := func(field string) bool { return q.In == "" || q.In == field }
+	has := func(prefix, b []byte) bool {
+		return bytes.Contains(slices.Concat(prefix, b), text) ||
+			q.ShowsHex && bytes.Contains(slices.Concat(prefix, textOrHex(b)), text)
 	}
-	inHeader := func(h kgo.RecordHeader) bool { return has("headers", []byte(h.Key)) || has("headers", h.Value) }
-	inJSON := func(part Part) bool {
-		decoded, _ := r.query.Codec.Decode(ctx, record, part) // What cannot be decoded is searched as it is shown.
-		return decoded != nil && has(string(part), decoded.JSON)
+	inHeader := func(h kgo.RecordHeader) bool { return has([]byte(h.Key+"="), h.Value) }
+	inPart := func(part Part) bool {
+		raw := *part.Of(record)
+		if bytes.Contains(raw, text) {
+			return true
+		}
+		if decoded, _ := q.Codec.Decode(ctx, record, part); decoded != nil {
+			return bytes.Contains(decoded.JSON, text)
+		}
+		return q.ShowsHex && bytes.Contains(textOrHex(raw), text) // What cannot be decoded is searched as it is shown.
 	}
-	return len(text) == 0 || has("key", record.Key) || has("value", record.Value) ||
-		slices.ContainsFunc(record.Headers, inHeader) || inJSON(Key) || inJSON(Value)
+	return len(text) == 0 || isSearched("key") && inPart(Key) || isSearched("value") && inPart(Value) ||
+		isSearched("headers") && slices.ContainsFunc(record.Headers, inHeader)
 }
 
 // newest takes the last records of each partition, and keeps the newest of them.
@@ -405,10 +415,16 @@ func (r *reader) newest(ctx context.Context, spans []span, page *Page) error {
 			tail = last(append(older, tail...), limit)
 		}
 		page.Records = append(page.Records, tail...)
-		slices.SortStableFunc(page.Records, func(a, b *kgo.Record) int { return a.Timestamp.Compare(b.Timestamp) })
+		slices.SortStableFunc(page.Records, byTime)
 		page.Records = last(page.Records, limit)
 	}
 	return nil
+}
+
+func byTime(a, b *kgo.Record) int {
+	first, _ := TimeOf(a)
+	second, _ := TimeOf(b)
+	return first.Compare(second)
 }
 
 // last returns the last n records, or fewer if those fill a page.

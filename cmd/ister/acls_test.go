@@ -45,6 +45,8 @@ func TestDenyThatIsAcceptedDenies(t *testing.T) {
 		t.Errorf("%d ACLs were accepted, expected 24", accepted)
 	}
 	pipe(t, "", "admin acls deny dora write group:g", cli.ExitUsage, "no request needs write on a group")
+	pipe(t, "", "admin acls allow dora write group:g", cli.ExitUsage, "no request needs write on a group")
+	pipe(t, "", "admin acls allow dora read transactional-id:t", cli.ExitUsage, "no request needs read on a")
 	pipe(t, "", "admin acls deny dorra read topic:*", 0, `There is no user "dorra"`)
 	pipe(t, "", "admin acls allow dora read group:a,b", 0, "ACL_DOUBTFUL")
 	pipe(t, "", "admin acls deny dora read group:a,b --literal", 0, "There is a rule now")

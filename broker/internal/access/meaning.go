@@ -100,9 +100,18 @@ func fullNameFlaw(r Resource, p Pattern) Flaw {
 	return f
 }
 
+// actionFlaw is UnaskedAction for a stored rule, which has a use if it implies an action that is asked for.
 func actionFlaw(r Rule) Flaw {
+	if slices.ContainsFunc(askedActions[r.Resource.Type], r.covers) {
+		return Flaw{}
+	}
+	return UnaskedAction(r)
+}
+
+// UnaskedAction finds a rule whose own action no request needs on its type of resource.
+func UnaskedAction(r Rule) Flaw {
 	asked, isJudged := askedActions[r.Resource.Type]
-	if !isJudged || slices.ContainsFunc(asked, r.covers) {
+	if !isJudged || r.Action == All || slices.Contains(asked, r.Action) {
 		return Flaw{}
 	}
 	words := make([]string, len(asked))

@@ -33,6 +33,9 @@ func (s accessService) GetAccess(ctx context.Context, request *adminv1.GetAccess
 	if u := state.Users[who.principal.Name]; u != nil {
 		out.Roles = u.Roles
 	}
+	if state.Enabled {
+		out.MayWrite = new(state.AuthorizeAny(who.principal, who.host, access.Write, access.Topic).Allowed)
+	}
 	for _, procedure := range slices.Sorted(maps.Keys(permissions)) {
 		if s.may(who, procedure) {
 			out.May = append(out.May, procedure)
@@ -199,6 +202,11 @@ func (s accessService) CreateUser(ctx context.Context, request *adminv1.CreateUs
 	command := &metadata.ChangeUser{
 		Name: names.User(request.GetName()), New: true, Grant: s.roleNames(request.GetRoles()),
 		By: callerOf(ctx).proof,
+	}
+	// A user without a password has the name that a certificate, an OIDC token or a backup gives it.
+	isChosen := !request.GetWithoutPassword() && s.backend.Access().Users[command.Name] == nil
+	if isChosen && command.Name != strings.TrimSpace(command.Name) {
+		return nil, invalid("name", fmt.Sprintf("%.80q", command.Name), "a name without white space at its start or end")
 	}
 	made, err := setPassword(command, !request.GetWithoutPassword(), request.GetPassword())
 	if err != nil {

@@ -88,9 +88,11 @@ func ruleToAdd(state *access.State, m *adminv1.Rule, isTyped bool) (access.Rule,
 		return r, err
 	}
 	r.Resource = access.Meant(r.Resource, r.Pattern)
-	switch flaw := state.FlawOf(r); {
+	switch flaw, unasked := state.FlawOf(r), access.UnaskedAction(r); {
 	case flaw.IsCertain:
 		return r, refusal.New(refusal.InvalidArgument, r.String(), "this ACL could never match: "+flaw.Why, flaw.Instead)
+	case unasked.Why != "" && !state.Has(r): // It would allow nothing but the describe that it implies.
+		return r, refusal.New(refusal.InvalidArgument, r.String(), "this ACL could never match: "+unasked.Why, unasked.Instead)
 	case flaw.Why != "" && r.Effect == access.Deny && !state.Has(r):
 		return r, refusal.New(refusal.InvalidArgument, r.String(), "this ACL would probably deny nothing: "+flaw.Why,
 			flaw.Instead+". If the names are meant letter by letter, give --literal")

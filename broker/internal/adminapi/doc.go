@@ -81,6 +81,7 @@
 //	moves.go          moves under way, and how fast they may be
 //	operations.go     OperationsService, and plans and moves as messages
 //	operation_bytes.go the sums of a long plan, kept between polls
+//	operation_pace.go the present rate of an operation, and its time left
 //	operations_start.go  what the methods that start an operation share
 //
 // A further command goes into a file named for its family, which needs no entry here:

@@ -151,7 +151,7 @@ func (s groupsService) ResetOffsets(ctx context.Context,
 	}
 	// A shift would be made twice, and the end of a log moves. So a request that may be repeated fixes its offsets first.
 	r.DryRun = r.DryRun || hasReceipt(ctx)
-	changes, err := s.backend.ResetOffsets(ctx, r)
+	changes, err := s.resetAsPreviewed(ctx, r, request.GetPreviewed())
 	if err != nil {
 		return nil, err
 	}

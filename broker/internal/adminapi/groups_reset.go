@@ -7,8 +7,13 @@ import (
 	"strconv"
 	"strings"
 
+	"google.golang.org/protobuf/proto"
+
+	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/broker/internal/access"
 	"github.com/ister-mq/ister/broker/internal/group"
+	"github.com/ister-mq/ister/broker/internal/model"
+	"github.com/ister-mq/ister/broker/internal/refusal"
 	"github.com/ister-mq/ister/internal/leaf/names"
 )
 
@@ -91,4 +96,35 @@ func (s groupsService) narrowReset(r *group.Reset, topics []string) error {
 		delete(r.Partitions, name)
 	}
 	return nil
+}
+
+// resetAsPreviewed is ResetOffsets of the backend, but with a preview it sets exactly the offsets of that.
+func (s groupsService) resetAsPreviewed(
+	ctx context.Context, r group.Reset, previewed []*adminv1.ResetPosition,
+) ([]group.Changed, error) {
+	if len(previewed) == 0 {
+		return s.backend.ResetOffsets(ctx, r)
+	}
+	isDryRun := r.DryRun
+	r.DryRun = true
+	changes, err := s.backend.ResetOffsets(ctx, r)
+	if err != nil {
+		return nil, err
+	}
+	// Only the new offsets may differ from the preview: the end of a log moves while a person reads.
+	isSameStart := func(now, then *adminv1.ResetPosition) bool {
+		isSamePartition := now.GetTopic() == then.GetTopic() && now.GetPartition() == then.GetPartition()
+		return isSamePartition && proto.Equal(now.GetFrom(), then.GetFrom())
+	}
+	if !slices.EqualFunc(s.resetResponse(changes, true).GetPositions(), previewed, isSameStart) {
+		return nil, refusal.New(refusal.StaleRevision, refusal.OfGroup(r.Group),
+			"the group's offsets have changed since the preview, so nothing was reset", "preview the reset again")
+	}
+	for i, p := range previewed {
+		if p.GetTo() < 0 {
+			return nil, invalid("previewed", "a negative offset", "the positions of a dry run")
+		}
+		changes[i].To = model.Offset(p.GetTo())
+	}
+	return s.backend.ResetOffsets(ctx, group.Reset{Group: r.Group, Planned: changes, DryRun: isDryRun})
 }

@@ -68,6 +68,7 @@ type service struct {
 	level     *logLevel // nil: it cannot be changed
 	running   runningRequests
 	tallies   tallies
+	paces     paces
 	relief    reliefCache
 }
 

@@ -34,7 +34,7 @@ func pace(move *adminv1.Move, m *metadata.Move, obs operation.Observations) {
 	slowest := int64(0)
 	for _, id := range m.To {
 		if c, copying := obs.Copying[operation.Copy{Partition: m.Partition, Node: id}]; copying {
-			if rate := c.Rate(obs.Now); slowest == 0 || rate < slowest {
+			if rate := c.Rate(); slowest == 0 || rate < slowest {
 				slowest = rate
 			}
 		}

@@ -23,16 +23,17 @@ const (
 )
 
 // moveBytes are the sizes of one move, or the sums of many.
-type moveBytes struct{ total, done, stored int64 }
+type moveBytes struct{ total, done, stored, perSecond int64 }
 
 func bytesOfMove(m *adminv1.Move) moveBytes {
-	return moveBytes{m.GetBytesTotal(), m.GetBytesDone(), m.GetBytesStored()}
+	return moveBytes{m.GetBytesTotal(), m.GetBytesDone(), m.GetBytesStored(), m.GetBytesPerSecond().GetValue()}
 }
 
 func (b *moveBytes) add(more moveBytes, times int64) {
 	b.total += times * more.total
 	b.done += times * more.done
 	b.stored += times * more.stored
+	b.perSecond += times * more.perSecond
 }
 
 func sumOfMoves(moves []*adminv1.Move) (sum moveBytes) {

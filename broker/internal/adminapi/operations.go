@@ -111,6 +111,9 @@ func (s *service) operation(op *metadata.Operation, withMoves bool) *adminv1.Ope
 		m.OperationId = uint64(op.ID)
 	}
 	out.BytesTotal, out.BytesDone, out.BytesStored = sum.total, sum.done, unlessZero(sum.stored)
+	if !op.State.Done() {
+		s.paces.fill(out, s.backend.Image(), s.now(), sum.perSecond)
+	}
 	return out
 }
 

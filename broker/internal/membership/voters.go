@@ -151,6 +151,8 @@ func QuorumWarnings(e Evidence, change Change, nodes ...model.NodeID) refusal.Fi
 	case ChangeDecommission: // The controller keeps the voters from then on, and promotes successors first.
 		wanted = cmp.Or(wanted, metadata.VotersKept(len(before)))
 		after = after.filled(spare, wanted)
+	case ChangeRemove, ChangeScaleIn: // If the controller keeps the voters, it promotes a learner by itself.
+		after = after.filled(spare, wanted)
 	case ChangeDemote:
 		brokers += len(nodes)
 		successors, _ := succession(e, nodes[0])
@@ -198,6 +200,9 @@ func SmallQuorum(e Evidence) refusal.Findings {
 	var out refusal.Findings
 	if voters := len(e.Quorum.Voters); voters > 0 && voters < votersSafe {
 		brokers := voters + len(nodesOf(e.Image, e.Quorum.Learners, mayVote))
+		if min(brokers, e.Image.Voters) >= votersSafe { // The controller is about to promote a learner.
+			return nil
+		}
 		out.Add(refusal.SeverityWarning, QuorumSmall, theQuorum,
 			fmt.Sprintf("the cluster has %s: %s", plural.Count(voters, "voter"), noSpareVoter),
 			moreVoters(e.Image.Voters, brokers))

@@ -363,6 +363,18 @@ func TestEveryWayBelowThreeVotersIsWarnedOf(t *testing.T) {
 	}
 }
 
+func TestALearnerThatTheControllerPromotesPreventsTheWarning(t *testing.T) {
+	for _, change := range []membership.Change{membership.ChangeScaleIn, membership.ChangeRemove} {
+		for brokers := 3; brokers <= 5; brokers++ {
+			c := newOperated(t, make([]string, brokers), 3)
+			c.must(&metadata.SetVoters{Count: 3})
+			if warnings := membership.QuorumWarnings(c.standing(), change, 2); (len(warnings) > 0) != (brokers == 3) {
+				t.Errorf("%s of a voter among %d brokers: %+v", change, brokers, warnings)
+			}
+		}
+	}
+}
+
 // A broker that was started with --replace is admitted in the same step in which the dead broker begins to leave.
 func TestVoteAndReplicasWaitForTheBrokerThatBringsTheirRackBack(t *testing.T) {
 	c := newOperated(t, []string{"a", "b", "c", "a"}, 3)

@@ -5,6 +5,7 @@ import (
 
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
+	"github.com/ister-mq/ister/internal/leaf/timeleft"
 )
 
 // Copy is a replica that is being added.
@@ -17,18 +18,15 @@ type Copy struct {
 type Copying struct {
 	Since      time.Time // when it was first seen
 	ProgressAt time.Time // when it last got nearer, or had to wait for others
-	FirstBytes int64     // it held when it was first seen
 	Bytes      int64
 	LogEnd     model.Offset
+	meter      timeleft.Meter
 }
 
-// Rate is its average speed in bytes per second; 0 while that is unknown.
-func (c Copying) Rate(now time.Time) int64 {
-	took := now.Sub(c.Since).Seconds()
-	if took <= 0 || c.Bytes <= c.FirstBytes {
-		return 0
-	}
-	return int64(float64(c.Bytes-c.FirstBytes) / took)
+// Rate is its present speed in bytes per second; 0 while that is unknown.
+func (c Copying) Rate() int64 {
+	rate, _ := c.meter.BytesPerSecond()
+	return rate
 }
 
 // TrackCopies brings what is known of the copies under way up to date. Giving are the nodes
@@ -49,12 +47,13 @@ func TrackCopies(
 				got := progress(p, id)
 				c, known := before[at]
 				if !known {
-					c = Copying{Since: now, ProgressAt: now, FirstBytes: got.Bytes}
+					c = Copying{Since: now, ProgressAt: now}
 				}
 				if c.Bytes != got.Bytes || c.LogEnd != got.LogEnd || giving[p.Leader] {
 					c.ProgressAt = now
 				}
 				c.Bytes, c.LogEnd = got.Bytes, got.LogEnd
+				c.meter = c.meter.Note(now, timeleft.Bytes(got.Bytes), im.MoveThrottle.BytesPerSecond)
 				out[at] = c
 			}
 		}

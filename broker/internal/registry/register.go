@@ -71,6 +71,10 @@ func (s *State) checkRegister(r Register, c *candidate) error {
 	case r.Version != 0 && r.Version != s.nextVersion(r.Subject):
 		return Errorf(InvalidSchema, "Version is not one more than previous version: got %d, expected %d",
 			r.Version, s.nextVersion(r.Subject))
+	case len(s.subjects.get(r.Subject)) == 0 && r.Subject != strings.TrimSpace(r.Subject):
+		// No topic has such a subject, and lists show it like the one that was meant. An import may bring one.
+		return Errorf(InvalidSubject, "The specified subject %.100q is not valid: it begins or ends with white space",
+			r.Subject)
 	case r.Force:
 		return nil
 	}

@@ -1,5 +1,5 @@
-// Package timeleft estimates how long an operation will still take, from its moves and its bytes. The console has the
-// same rule in operations.js.
+// Package timeleft estimates how long an operation will still take, from the moves and the bytes of the last
+// few seconds.
 package timeleft
 
 import "time"
@@ -24,12 +24,15 @@ func Done(op Operation) Work {
 	return Work{int64(op.GetMovesDone()) + int64(op.GetMovesFailed()), op.GetBytesDone()}
 }
 
+// Bytes is the work of copying so much.
+func Bytes(n int64) Work { return Work{bytes: n} }
+
 func (w Work) minus(other Work) Work { return Work{w.moves - other.moves, w.bytes - other.bytes} }
 
 func (w Work) weight() float64 { return float64(w.moves*moveBytes + w.bytes) }
 
-// Estimate goes by the rate at which an operation has got from before to where it is. It is unknown without progress.
-func Estimate(op Operation, before Work, took time.Duration) (_ time.Duration, isKnown bool) {
+// estimate goes by the rate at which an operation has got from before to where it is. It is unknown without progress.
+func estimate(op Operation, before Work, took time.Duration) (_ time.Duration, isKnown bool) {
 	done := Done(op).minus(before)
 	left := Work{int64(op.GetMovesTotal()), op.GetBytesTotal()}.minus(Done(op))
 	if left.bytes > left.moves*moveBytes {
@@ -39,11 +42,11 @@ func Estimate(op Operation, before Work, took time.Duration) (_ time.Duration, i
 	if took <= 0 || done.weight() <= 0 || left.weight() < 0 {
 		return 0, false
 	}
-	estimate := float64(took) * left.weight() / done.weight()
-	if estimate > float64(estimateMax) {
+	rest := float64(took) * left.weight() / done.weight()
+	if rest > float64(estimateMax) {
 		return 0, false
 	}
-	return time.Duration(estimate), true
+	return time.Duration(rest), true
 }
 
 // estimateMax is beyond any real operation. A longer estimate says only that next to nothing was copied yet.

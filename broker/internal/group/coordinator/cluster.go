@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 	"sync"
@@ -335,6 +336,18 @@ func (c *Coordinator) selected(im *metadata.Image, o group.Overview, r group.Res
 	return out, nil
 }
 
+// shifted is from + by, or the nearest offset where that would overflow.
+func shifted(from model.Offset, by int64) model.Offset {
+	to := from + model.Offset(by)
+	switch {
+	case by > 0 && to < from:
+		return math.MaxInt64
+	case by < 0 && to > from:
+		return 0
+	}
+	return to
+}
+
 // aim fills where each position goes: within what its partition holds.
 func (c *Coordinator) aim(ctx context.Context, r group.Reset, changes []group.Changed) error {
 	positions := xslices.Map(changes, func(ch group.Changed) group.TopicPartition { return ch.TopicPartition })
@@ -366,7 +379,7 @@ func (c *Coordinator) aim(ctx context.Context, r group.Reset, changes []group.Ch
 					fmt.Sprintf("the group committed nothing for partition %d of %s", ch.Partition, ch.Topic),
 					"reset to earliest, latest, an offset or a time")
 			}
-			ch.To = *ch.From + model.Offset(r.Value)
+			ch.To = shifted(*ch.From, r.Value)
 		}
 		ch.To = max(starts[i], min(ch.To, ends[i]))
 	}

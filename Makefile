@@ -185,7 +185,7 @@ browser-report: ## report.html alone in headless Chromium (needs chromium)
 
 .PHONY: pictures
 pictures: build ## make the pictures in docs/operate/images again (needs chromium, and confluent-kafka for Python)
-	BROWSER_SHOTS=$(CURDIR)/docs/operate/images go test -tags browser -count=1 -timeout 8m -run 'ScalingByClicks|RecordsAreRead|VersionsOfASubject|PagesRespect' ./admin/console
+	BROWSER_SHOTS=$(CURDIR)/docs/operate/images go test -tags browser -count=1 -timeout 8m -run 'ScalingByClicks|RecordsAreRead|VersionsOfASubject|PagesRespect|LostQuorum' ./admin/console
 	README_PICTURES=$(CURDIR)/docs/operate/images go test -tags browser -count=1 -run READMEPictures ./scenarios/internal/report
 
 .PHONY: mcp-e2e

@@ -10,6 +10,8 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -52,11 +54,8 @@ func TestScalingByClicks(t *testing.T) {
 }
 
 func scaleByClicks(t *testing.T, endpoint string) {
-	p := &person{t: t, browser: chromium.Start(t), ui: strings.TrimSuffix(endpoint, "/") + "/ui/"}
-	if !strings.HasPrefix(p.ui, "http") {
-		p.ui = "http://" + p.ui
-	}
-	p.browser.Call("Emulation.setDeviceMetricsOverride", map[string]any{"width": 1100, "height": 800, "deviceScaleFactor": 1, "mobile": false}, nil)
+	p := newPerson(t, strings.TrimPrefix(strings.TrimSuffix(endpoint, "/"), "http://"))
+	p.expect(`net::ERR_CONNECTION|status of 503|GetDrainCertificate|RemoveNode`) // Two brokers leave under the page.
 	address, replacement, _ := strings.Cut(os.Getenv(waitingBrokers), ",")
 
 	p.goTo("#/brokers")
@@ -73,6 +72,7 @@ func scaleByClicks(t *testing.T, endpoint string) {
 	p.write("speed", "500")
 	p.see("ister admin cluster moves throttle 500MiB")
 	p.click("Set it")
+	p.see("The replication throttle is 500 MiB/s per broker.")
 	p.click("Set throttle")
 	p.see("ister admin cluster moves throttle 500MiB") // The dialog begins with what the cluster says.
 	p.click("Cancel")
@@ -109,9 +109,6 @@ func scaleByClicks(t *testing.T, endpoint string) {
 
 	p.goTo("#/topics//default/delivery-check-1")
 	p.see("Newest first")
-	for _, complaint := range p.complaints {
-		t.Error(complaint)
-	}
 }
 
 // startWaiting starts a broker that waits to be added, and returns its admin address.
@@ -119,6 +116,16 @@ func startWaiting(t *testing.T) string { return startBroker(t, "--join") }
 
 // startBroker starts a broker on free ports, and returns its admin address.
 func startBroker(t *testing.T, flags ...string) string {
+	t.Helper()
+	return startProcess(t, flags...).admin
+}
+
+type brokerProcess struct {
+	*os.Process
+	admin string
+}
+
+func startProcess(t *testing.T, flags ...string) brokerProcess {
 	t.Helper()
 	const anyPort = "127.0.0.1:0"
 	broker := exec.Command(binaries+"/ister", "broker", "--data-dir", t.TempDir(), "--broker-addr", anyPort, "--admin-addr", anyPort, "--raft-addr", anyPort, "--log-format", "json")
@@ -131,7 +138,7 @@ func startBroker(t *testing.T, flags ...string) string {
 		t.Fatalf("%v; make build makes the binaries", err)
 	}
 	t.Cleanup(func() {
-		_ = broker.Process.Signal(os.Interrupt)
+		_ = broker.Process.Kill()
 		_ = broker.Wait()
 	})
 	lines := bufio.NewScanner(log)
@@ -142,29 +149,50 @@ func startBroker(t *testing.T, flags ...string) string {
 				for lines.Scan() { // it must be able to write on
 				}
 			}()
-			return line.Admin
+			return brokerProcess{broker.Process, line.Admin}
 		}
 	}
 	t.Fatal("the broker ended before it had started")
-	return ""
+	return brokerProcess{}
 }
 
 // person uses the page as people do: by what stands on it.
 type person struct {
-	t          *testing.T
-	browser    *chromium.Browser
-	ui         string
-	complaints []string
+	t        *testing.T
+	browser  *chromium.Browser
+	ui       string
+	expected []*regexp.Regexp
+}
+
+// newPerson opens a browser for the console at an admin address. Any error in the browser's log fails the test, except
+// those of requests that the test has said will fail.
+func newPerson(t *testing.T, address string) *person {
+	t.Helper()
+	p := &person{t: t, browser: chromium.Start(t), ui: "http://" + address + "/ui/"}
+	p.resize(1280, 800)
+	t.Cleanup(func() {
+		for _, logged := range p.browser.Errors() {
+			isExpected := slices.ContainsFunc(p.expected, func(e *regexp.Regexp) bool { return e.MatchString(logged) })
+			if !isExpected || !strings.Contains(logged, ": Failed to load resource: ") {
+				t.Errorf("the browser has logged %s", logged)
+			}
+		}
+	})
+	return p
+}
+
+// expect names requests that will fail, by a regular expression for "URL: why". A browser logs every refusal.
+func (p *person) expect(failed string) { p.expected = append(p.expected, regexp.MustCompile(failed)) }
+
+func (p *person) resize(width, height int) {
+	p.browser.Call("Emulation.setDeviceMetricsOverride",
+		map[string]any{"width": width, "height": height, "deviceScaleFactor": 1, "mobile": false}, nil)
 }
 
 func (p *person) goTo(page string) {
 	p.t.Helper()
 	p.browser.Open("about:blank")
-	for _, m := range p.browser.Open(p.ui + page) {
-		if m.Method == "Log.entryAdded" || m.Method == "Runtime.exceptionThrown" {
-			p.complaints = append(p.complaints, page+": "+string(m.Params))
-		}
-	}
+	p.browser.Open(p.ui + page)
 }
 
 // waitFor runs an expression in the page until it is true, for at most 55 s: Chromium itself may be silent for a minute.
@@ -193,7 +221,8 @@ func (p *person) click(text string) {
 	p.waitFor("the button "+text, fmt.Sprintf(`(() => {
 		const scope = document.querySelector("dialog[open]") || document;
 		const button = [...scope.querySelectorAll("button")].find((b) => b.innerText === %q && !b.disabled && !b.form?.disabled);
-		if (button) button.click();
+		button?.focus();
+		button?.click();
 		return button;
 	})()`, text))
 }

@@ -44,6 +44,9 @@ func Handler(options Options) http.Handler {
 	mux.HandleFunc("GET /ui/schemas", options.schemas)
 	mux.HandleFunc("POST /ui/schemas", options.changeSchemas)
 	mux.HandleFunc("GET /ui/reset-target", resetTarget)
+	mux.HandleFunc("GET /ui/rights", options.rights)
+	mux.HandleFunc("GET /ui/share", options.share)
+	mux.HandleFunc("POST /ui/password", options.changePassword)
 	mux.HandleFunc("POST /ui/login", options.login)
 	mux.HandleFunc("POST /ui/logout", options.logout)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -52,7 +55,8 @@ func Handler(options Options) http.Handler {
 		header.Set("X-Content-Type-Options", "nosniff")
 		header.Set("Referrer-Policy", "no-referrer")
 		// The files belong to this build: after an upgrade a page of the last one must not stay.
-		header.Set("Cache-Control", "no-cache")
+		// Nor may one user's records stay in the browser for the next.
+		header.Set("Cache-Control", "no-store")
 		mux.ServeHTTP(w, r)
 	})
 }
@@ -72,16 +76,21 @@ func writeJSON(w http.ResponseWriter, value any) {
 	_, _ = w.Write(append(text.JSON(raw), '\n')) // the caller is gone if this fails
 }
 
-// writeError says why not. A refusal of the cluster keeps its reason and its advice.
 func writeError(w http.ResponseWriter, status int, err error) {
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(status)
-	out := map[string]any{"message": err.Error()}
-	if r := client.AsRefusal(err); r != nil {
-		out = map[string]any{"message": r.Message, "reason": r.Reason, "advice": r.Advice}
-		if steps := advice.Read(r.Advice, r.Steps); !steps.IsPlain() {
-			out["steps"] = steps
-		}
+	_ = json.NewEncoder(w).Encode(problemOf(err))
+}
+
+// problemOf says why not. A refusal of the cluster keeps its reason and its advice.
+func problemOf(err error) map[string]any {
+	r := client.AsRefusal(err)
+	if r == nil {
+		return map[string]any{"message": err.Error()}
 	}
-	_ = json.NewEncoder(w).Encode(out)
+	out := map[string]any{"message": r.Message, "reason": r.Reason, "advice": r.Advice}
+	if steps := advice.Read(r.Advice, r.Steps); !steps.IsPlain() {
+		out["steps"] = steps
+	}
+	return out
 }

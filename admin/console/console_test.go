@@ -122,10 +122,14 @@ func TestContentCanBeRead(t *testing.T) {
 		{"none", nil, nil},
 		{"empty", []byte{}, &content{}},
 		{"text", []byte("a b\n"), &content{Text: "a b\n", Bytes: 4}},
+		{"a non-joiner", []byte("می\u200cروم"), &content{Text: "می\u200cروم", Bytes: 13}},
+		{"a character that this build does not know", []byte("\U0001faff"), &content{Text: "\U0001faff", Bytes: 4}},
+		{"the replacement character", []byte("\ufffd"), &content{Text: "\ufffd", Bytes: 3}},
+		{"a control character", []byte("a\x1b"), &content{Text: "611b", IsHex: true, Bytes: 2}},
 		{"bytes", []byte{0, 255}, &content{Text: "00ff", IsHex: true, Bytes: 2}},
 		{"long text is cut between characters", []byte("a" + long), &content{Text: "a" + long[:shownMax-2], Bytes: 1 + len(long)}},
 	} {
-		got := contentOf(c.in)
+		got := contentOf(c.in, shownMax)
 		if (got == nil) != (c.want == nil) || got != nil && *got != *c.want {
 			t.Errorf("%s: got %.60v, expected %.60v", c.name, got, c.want)
 		}

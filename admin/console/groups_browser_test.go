@@ -11,7 +11,6 @@ import (
 
 	"github.com/ister-mq/ister/admin/client"
 	"github.com/ister-mq/ister/internal/leaf/text"
-	"github.com/ister-mq/ister/internal/testkit/chromium"
 )
 
 // TestGroupsOfAnyIDByClicks finds each group under the name that the CLI shows, resets it and deletes it.
@@ -22,7 +21,7 @@ func TestGroupsOfAnyIDByClicks(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer admin.Close()
-	p := &person{t: t, browser: chromium.Start(t), ui: "http://" + address + "/ui/"}
+	p := newPerson(t, address)
 	p.goTo("#/")
 	p.see("1 of 1")
 	info, err := admin.NodeInfo(t.Context())
@@ -45,15 +44,16 @@ func TestGroupsOfAnyIDByClicks(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+	p.expect(`/DescribeGroup: .* 404`) // A page may be read again after its group is deleted.
 	for i, id := range ids {
 		p.goTo("#/groups")
 		p.waitFor("the link to "+text.Show(id), fmt.Sprintf(`(() => {
-			const link = [...document.querySelectorAll("td a")].find((a) => a.innerText === %q);
+			const link = [...document.querySelectorAll("td a")].find((a) => a.textContent === %q);
 			link?.click();
 			return link;
 		})()`, text.Show(id)))
 		p.click("Reset offsets")
-		p.see("Reset the offsets of " + text.Show(id))
+		p.waitFor("the title", `document.getElementById("dialog-title")?.textContent === `+quote("Reset the offsets of "+text.Show(id)))
 		p.click("Preview")
 		p.click("Reset them")
 		p.see("/default/orders\t0\t0\t0\t") // The committed offset is the earliest one.
@@ -65,9 +65,6 @@ func TestGroupsOfAnyIDByClicks(t *testing.T) {
 			t.Fatalf("after deleting %q there are %q, %v", id, left.Groups(), err)
 		}
 	}
-	for _, complaint := range p.complaints {
-		t.Error(complaint)
-	}
 }
 
 // The broker reads what is typed, as the CLI would in the browser's time zone.
@@ -77,6 +74,7 @@ func TestResetTargetsAreReadByTheBroker(t *testing.T) {
 	p.browser.Call("Emulation.setTimezoneOverride", map[string]any{"timezoneId": "Asia/Tokyo"}, nil)
 	p.goTo("#/groups/billing")
 	p.see("Total lag: 0.")
+	p.expect(`/ui/reset-target.* 400|/ResetOffsets: .* 400`)
 	p.click("Reset offsets")
 	for typed, want := range map[string]string{
 		"2026-01-31 12:00": "2026-01-31T12:00:00+09:00 for local time", "soon": "expected earliest, latest",
@@ -92,5 +90,35 @@ func TestResetTargetsAreReadByTheBroker(t *testing.T) {
 		p.click("Reset them")
 		p.see(step[1])
 		p.click("Reset offsets")
+	}
+}
+
+func TestAResetIsWhatWasPreviewed(t *testing.T) {
+	p, shell := openOrders(t)
+	shell("ister consume orders --group=-dash --count 60")
+	p.goTo("#/groups/-dash")
+	p.click("Reset offsets")
+	p.write("to", "-10")
+	p.click("Preview")
+	p.see("The new offsets")
+	shell("ister admin groups reset-offsets --to -1 -- -dash")
+	p.expect(`/ResetOffsets: .* 409`)
+	p.click("Reset them")
+	p.see("changed since the preview, so nothing was reset")
+	p.click("Cancel")
+	p.see("Total lag: 3.")
+
+	for _, step := range []struct {
+		to, partitions, lag string
+		byCommand           bool
+	}{{"earliest", "0, 2", "41", false}, {"+9223372036854775807", "2", "21", true}} {
+		p.click("Reset offsets")
+		p.write("to", step.to)
+		p.write("topic", "/default/orders")
+		p.write("partitions", step.partitions)
+		p.click("Preview")
+		p.see("The new offsets")
+		p.finish("Reset them", step.byCommand, shell)
+		p.see("Total lag: " + step.lag + ".")
 	}
 }

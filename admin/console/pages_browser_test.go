@@ -65,7 +65,7 @@ func (p *person) isIntact() {
 		reordered: /\u202e/.test(document.body.innerText + document.title),
 		overflow: [document.documentElement, ...document.querySelectorAll(".card, dialog[open]")].some((e) => e.scrollWidth > e.clientWidth + 1),
 	}).filter(([, has]) => has).map(([flaw]) => flaw)`, &flaws)
-	if flaws = append(flaws, p.complaints...); len(flaws) > 0 {
+	if len(flaws) > 0 {
 		p.picture("failed")
 		p.t.Fatalf("the page has %q", flaws)
 	}
@@ -147,7 +147,8 @@ func TestSubjectsOfAnyNameByClicks(t *testing.T) {
 			t.Fatalf("after deleting %q there are %q, %v", subject, left, err)
 		}
 	}
-	p.goTo("#/schemas/100%") // as a person may type it
+	p.expect(`/ui/schemas\?subject=.* 404`) // A page may be read again after its subject is deleted.
+	p.goTo("#/schemas/100%")                // as a person may type it
 	p.see("Subject '100%' not found")
 }
 
@@ -169,7 +170,9 @@ func TestVersionsOfASubjectByClicks(t *testing.T) {
 	p.click("Register a new version")
 	p.write("text", order(`,{"name":"note","type":"string"}`))
 	p.click("Register")
-	p.see("INCOMPATIBLE_SCHEMA") // The dialog stays, so that the text can be corrected.
+	p.expect(`/ui/schemas: .* 409|version=1: .* 404`)
+	p.see("Against version 1, at the level BACKWARD: ") // The dialog stays, so that the text can be corrected.
+	p.lacks("errorType", "oldSchema")
 	p.write("text", order(`,{"name":"note","type":["null","string"],"default":null}`))
 	p.click("Register")
 	p.see("Version 2 (latest), schema ID 3")
@@ -225,12 +228,18 @@ func TestUsersAndACLsOfAnyNameByClicks(t *testing.T) {
 	p.write("principal", reversed)
 	p.write("name", "orders")
 	p.click("Add it")
+	p.expect(`/ChangeRules: .* 400`)
 	p.see("printable characters")
 	p.isIntact()
 	p.write("principal", "anna")
 	p.write("name", "*.pii")
 	p.click("Add it")
 	p.see("could never match")
+	p.write("action", "write")
+	p.write("type", "group")
+	p.write("name", "g")
+	p.click("Add it")
+	p.see("no request needs write on a group")
 	p.click("Cancel")
 
 	for i, name := range hostileNames {
@@ -279,18 +288,13 @@ func TestPagesRespectTheRightsOfWhoIsLoggedIn(t *testing.T) {
 		unset ISTER_ADMIN_ENDPOINT
 		ister admin login anna --password-file password
 		ister admin access enable`)
-	logIn := func(user string) {
-		p.write("user", user)
-		p.write("password", "a long password")
-		p.click("Log in")
-		p.see("Log out")
-	}
 	visit := func(page, want string) {
 		p.follow(page)
 		p.see(want)
 	}
+	p.expect(loggedOut + `|/ui/schemas.* 403`)
 	p.goTo("#/schemas")
-	logIn("anna")
+	p.logIn("anna")
 	p.see("salaries-value")
 	p.see("Set default compatibility")
 	visit("#/users", "Create a user")
@@ -305,9 +309,9 @@ func TestPagesRespectTheRightsOfWhoIsLoggedIn(t *testing.T) {
 	visit("#/topics/orders", "confidential")
 	p.click("Log out")
 
-	logIn("billing")
-	p.see("may not read topic orders")
-	p.lacks("confidential")
+	p.logIn("billing")
+	p.see("You may not read the records of this topic.")
+	p.lacks("confidential", "Add partitions", "Edit a config", "Delete")
 	visit("#/schemas", "orders-value")
 	p.lacks("salaries", "Set default compatibility")
 	visit("#/schemas/orders-value", "Register a new version")
@@ -330,10 +334,10 @@ func TestPagesRespectTheRightsOfWhoIsLoggedIn(t *testing.T) {
 	p.click("Close")
 	p.click("Log out")
 
-	logIn("auditor")
+	p.logIn("auditor")
 	p.see("Role:payments")
 	p.lacks("Add an ACL", "Remove")
 	visit("#/users", "SCRAM-SHA-256")
 	p.lacks("Create a user", "New password", "Delete")
-	visit("#/", "NOT_AUTHORIZED")
+	visit("#/brokers", "NOT_AUTHORIZED")
 }

@@ -11,7 +11,6 @@ import (
 	"strconv"
 	"strings"
 	"time"
-	"unicode"
 	"unicode/utf8"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -36,10 +35,12 @@ const (
 )
 
 // browser answers GET /ui/records?topic=orders&partition=all&from=latest&limit=20, which also takes search, in and
-// next, and POST /ui/records. With relative=true, from=-N is the last N offsets of each partition.
+// next, and POST /ui/records. With relative=true, from=-N is the last N offsets of each partition. With
+// whole=true and limit=1, nothing of the record is cut.
 type browser struct {
 	options Options
 	turns   chan struct{}
+	sent    recentIDs
 }
 
 type page struct {
@@ -48,6 +49,9 @@ type page struct {
 	End   *int64 `json:"end,omitempty"`
 	// Unknown says that a leader cannot tell its end. End is then absent, and Offsets and Remaining are lower bounds.
 	Unknown string `json:"unknown,omitempty"`
+
+	// IsWhole is false if records may be missing that Next does not lead to.
+	IsWhole bool `json:"whole"`
 
 	From      string   `json:"from"` // a search from latest begins at earliest
 	Offsets   int64    `json:"offsets"`
@@ -61,7 +65,8 @@ type page struct {
 type record struct {
 	Partition int32     `json:"partition"`
 	Offset    int64     `json:"offset"`
-	Time      time.Time `json:"time"`
+	Time      time.Time `json:"time,omitzero"`
+	TimeNote  string    `json:"time_note,omitempty"`
 	Key       *content  `json:"key"` // null: none
 	Value     *content  `json:"value"`
 	Headers   []header  `json:"headers"`
@@ -90,15 +95,19 @@ func (b *browser) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		writeError(w, http.StatusBadRequest, err)
 		return
 	}
-	b.serve(w, r, "read", q.Topic, func(ctx context.Context, as []kgo.Opt, codec *records.Codec) (any, error) {
-		q.Codec = codec
-		return read(ctx, as, q)
+	most := shownMax
+	if r.URL.Query().Get("whole") == "true" && q.Limit == 1 {
+		most = math.MaxInt
+	}
+	b.serve(w, r, "read", q.Topic, func(ctx context.Context, as []kgo.Opt, admin *client.Client) (any, error) {
+		q.Codec = records.NewCodec(admin.Schemas())
+		return read(ctx, as, q, most)
 	})
 }
 
 // serve does something to a topic with the rights of the caller, within the bounds on time and on requests at once.
 func (b *browser) serve(w http.ResponseWriter, r *http.Request, action, topic string,
-	do func(context.Context, []kgo.Opt, *records.Codec) (any, error)) {
+	do func(context.Context, []kgo.Opt, *client.Client) (any, error)) {
 	select {
 	case b.turns <- struct{}{}:
 		defer func() { <-b.turns }()
@@ -116,7 +125,7 @@ func (b *browser) serve(w http.ResponseWriter, r *http.Request, action, topic st
 	}
 	if err == nil {
 		defer admin.Close()
-		answer, err = do(ctx, as, records.NewCodec(admin.Schemas()))
+		answer, err = do(ctx, as, admin)
 	}
 	switch {
 	case errors.Is(err, records.ErrQuery), errors.Is(err, records.ErrMisfit):
@@ -131,7 +140,7 @@ func (b *browser) serve(w http.ResponseWriter, r *http.Request, action, topic st
 func parseQuery(v url.Values) (records.Query, error) {
 	q := records.Query{
 		Topic: names.KafkaTopic(v.Get("topic")), Partition: records.AllPartitions, From: cmp.Or(v.Get("from"), records.Latest),
-		Contains: text.Decode(v.Get("search")), In: v.Get("in"), Limit: recordsUsual,
+		Contains: text.Decode(v.Get("search")), In: v.Get("in"), Limit: recordsUsual, ShowsHex: true,
 	}
 	if q.Topic == "" {
 		return q, errors.New("topic: got nothing, expected the name of a topic")
@@ -164,13 +173,13 @@ func parseQuery(v url.Values) (records.Query, error) {
 	return q, nil
 }
 
-// read asks the partitions' leaders, as any client does.
-func read(ctx context.Context, as []kgo.Opt, q records.Query) (page, error) {
+// read asks the partitions' leaders, as any client does. It cuts each key, value and header to most bytes.
+func read(ctx context.Context, as []kgo.Opt, q records.Query, most int) (page, error) {
 	q.Until = time.Now().Add(searchTime)
 	got, err := records.Read(ctx, as, q)
 	found := page{
 		From: q.From, Offsets: got.Offsets, Unstable: got.Unstable, Scanned: got.Scanned, Remaining: got.Remaining, Records: []record{},
-		Unknown: got.Unknown(),
+		Unknown: got.Unknown(), IsWhole: got.Result() == client.Whole,
 	}
 	if q.Partition != records.AllPartitions {
 		found.Start = &got.Start
@@ -182,29 +191,31 @@ func read(ctx context.Context, as []kgo.Opt, q records.Query) (page, error) {
 		found.Next = fmt.Sprintf("%d:%d", got.Next.Partition, got.Next.Offset)
 	}
 	for _, r := range got.Records {
-		found.Records = append(found.Records, recordOf(ctx, q.Codec, r))
+		found.Records = append(found.Records, recordOf(ctx, q.Codec, r, most))
 	}
 	return found, err
 }
 
-func recordOf(ctx context.Context, codec *records.Codec, r *kgo.Record) record {
-	out := record{Partition: r.Partition, Offset: r.Offset, Time: r.Timestamp.UTC(), Headers: []header{}}
-	out.Key, out.Value = decodedContent(ctx, codec, r, records.Key), decodedContent(ctx, codec, r, records.Value)
+func recordOf(ctx context.Context, codec *records.Codec, r *kgo.Record, most int) record {
+	out := record{Partition: r.Partition, Offset: r.Offset, Headers: []header{}}
+	out.Time, out.TimeNote = records.TimeOf(r)
+	out.Key = decodedContent(ctx, codec, r, records.Key, most)
+	out.Value = decodedContent(ctx, codec, r, records.Value, most)
 	for _, h := range r.Headers {
-		out.Headers = append(out.Headers, header{Name: text.Show(h.Key), Value: contentOf(h.Value)})
+		out.Headers = append(out.Headers, header{Name: text.Show(h.Key), Value: contentOf(h.Value, most)})
 	}
 	return out
 }
 
 // decodedContent is a key or a value, as JSON if it has a schema.
-func decodedContent(ctx context.Context, codec *records.Codec, r *kgo.Record, part records.Part) *content {
+func decodedContent(ctx context.Context, codec *records.Codec, r *kgo.Record, part records.Part, most int) *content {
 	decoded, err := codec.Decode(ctx, r, part)
 	if decoded != nil {
-		out := contentOf(text.JSON(decoded.JSON))
+		out := textContent(decoded.JSON, most)
 		out.Schema = text.Line(decoded.Schema.String())
 		return out
 	}
-	out := contentOf(*part.Of(r))
+	out := contentOf(*part.Of(r), most)
 	if err != nil && (part == records.Value || !errors.Is(err, records.ErrUnknownSchema)) { // Many keys are numbers.
 		out.Problem = text.Line(err.Error())
 	}
@@ -212,28 +223,20 @@ func decodedContent(ctx context.Context, codec *records.Codec, r *kgo.Record, pa
 }
 
 // contentOf cuts what is long, and gives in hexadecimal what is no text.
-func contentOf(b []byte) *content {
-	if b == nil {
+func contentOf(b []byte, most int) *content {
+	switch {
+	case b == nil:
 		return nil
+	case records.IsText(b):
+		return textContent(b, most)
 	}
-	out := &content{Bytes: len(b)}
-	if isText(b) {
-		cut := b[:min(len(b), shownMax)]
-		for !utf8.Valid(cut) { // in the middle of a character
-			cut = cut[:len(cut)-1]
-		}
-		out.Text = string(cut)
-		return out
-	}
-	out.Text, out.IsHex = fmt.Sprintf("%x", b[:min(len(b), shownMax/2)]), true
-	return out
+	return &content{Text: fmt.Sprintf("%x", b[:min(len(b), most/2)]), IsHex: true, Bytes: len(b)}
 }
 
-func isText(b []byte) bool {
-	for _, r := range string(b) {
-		if r == utf8.RuneError || !unicode.IsPrint(r) && !unicode.IsSpace(r) {
-			return false
-		}
+func textContent(b []byte, most int) *content {
+	end := min(len(b), most)
+	for end > 0 && end < len(b) && !utf8.RuneStart(b[end]) { // in the middle of a character
+		end--
 	}
-	return true
+	return &content{Text: string(b[:end]), Bytes: len(b)}
 }

@@ -16,16 +16,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/ister-mq/ister/admin/client"
-	"github.com/ister-mq/ister/internal/testkit/chromium"
 )
 
 // openConsole starts a broker and opens its console. shell runs a command line against the broker.
 func openConsole(t *testing.T, flags ...string) (p *person, admin *client.Client, shell func(line string)) {
 	t.Helper()
 	address := startBroker(t, flags...)
-	p = &person{t: t, browser: chromium.Start(t), ui: "http://" + address + "/ui/"}
-	p.browser.Call("Emulation.setDeviceMetricsOverride",
-		map[string]any{"width": 1100, "height": 800, "deviceScaleFactor": 1, "mobile": false}, nil)
+	p = newPerson(t, address)
 	p.goTo("#/")
 	p.see("1 of 1")
 	admin, err := client.New(client.Options{Endpoints: []string{address}})
@@ -97,6 +94,7 @@ func TestRecordsAreReadSearchedAndProducedByClicks(t *testing.T) {
 	p.seeRecords(6)
 	p.write("from", "yesterday evening")
 	p.click("Show")
+	p.expect(`from=yesterday.* 400`)
 	p.see("expected earliest, latest, an offset")
 	p.click("Close")
 	p.write("from", "latest")
@@ -148,9 +146,6 @@ func TestRecordsAreReadSearchedAndProducedByClicks(t *testing.T) {
 	if response.StatusCode != http.StatusForbidden {
 		t.Errorf("another site's page got %s", response.Status)
 	}
-	for _, complaint := range p.complaints {
-		t.Error(complaint)
-	}
 }
 
 func TestProducingNeedsTheUsersACL(t *testing.T) {
@@ -166,19 +161,28 @@ func TestProducingNeedsTheUsersACL(t *testing.T) {
 		unset ISTER_ADMIN_ENDPOINT
 		ister admin login anna --password-file password
 		ister admin access enable`)
-	for user, want := range map[string]string{"reader": "may not write topic orders", "writer": "The record was written"} {
-		p.goTo("#/topics//default/orders")
-		p.write("user", user)
-		p.write("password", "a long password")
-		p.click("Log in")
-		p.click("Produce a record")
-		p.write("value", "by "+user)
-		p.click("Produce it")
-		p.see(want)
-		p.click("Close")
-		p.click("Log out")
-		p.see("Log in")
+	p.expect(loggedOut + `|/ui/records.* 503`)
+	p.goTo("#/topics//default/orders")
+	p.logIn("reader")
+	p.see("order 59.")
+	p.lacks("Produce a record")
+	var answer string
+	p.browser.Evaluate(`fetch("/ui/records", {method: "POST", body: '{"topic":"orders"}'}).then((r) => r.text())`, &answer)
+	if !strings.Contains(answer, "may not write topic orders") {
+		t.Errorf("a record without its button got %s", answer)
 	}
+	p.follow("#/schemas")
+	p.see("There are no subjects.")
+	p.lacks("Register a schema")
+	p.click("Log out")
+
+	p.logIn("writer")
+	p.see("Register a schema")
+	p.follow("#/topics/orders")
+	p.click("Produce a record")
+	p.write("value", "by the writer")
+	p.click("Produce it")
+	p.see("The record was written")
 }
 
 func TestChartsAreIdleUntilSomebodyProduces(t *testing.T) {

@@ -88,8 +88,8 @@ func TestAnUnknownEndIsNotZero(t *testing.T) {
 		},
 	})
 	as := []kgo.Opt{kgo.SeedBrokers(cluster.ListenAddrs()...)}
-	got, err := read(t.Context(), as, records.Query{Topic: "t", From: records.Latest, Limit: 1})
-	if err != nil || got.End != nil || got.Unknown == "" {
+	got, err := read(t.Context(), as, records.Query{Topic: "t", From: records.Latest, Limit: 1}, shownMax)
+	if err != nil || got.End != nil || got.Unknown == "" || got.IsWhole {
 		t.Errorf("got %+v, %v", got, err)
 	}
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/client"
+	"github.com/ister-mq/ister/internal/leaf/text"
 	"github.com/ister-mq/ister/internal/leaf/userinput"
 	"github.com/ister-mq/ister/internal/schema"
 )
@@ -135,9 +136,15 @@ func (c schemaChange) apply(ctx context.Context, admin *client.Client) (any, err
 
 // asCaller calls do with a client that has the caller's permissions, and responds with the result.
 func (o Options) asCaller(w http.ResponseWriter, r *http.Request, do func(context.Context, *client.Client) (any, error)) {
+	respond(w, r, o.client(r), do)
+}
+
+func respond(
+	w http.ResponseWriter, r *http.Request, as client.Options, do func(context.Context, *client.Client) (any, error),
+) {
 	ctx, cancel := context.WithTimeout(r.Context(), lookTimeout)
 	defer cancel()
-	admin, err := client.New(o.client(r))
+	admin, err := client.New(as)
 	var answer any
 	if err == nil {
 		defer admin.Close()
@@ -180,7 +187,7 @@ func listSubjects(ctx context.Context, admin *client.Client, search string) (sub
 		}
 	}
 	for _, subject := range all {
-		if !strings.Contains(subject, search) {
+		if !strings.Contains(subject, search) && !strings.Contains(text.Show(subject), search) {
 			continue
 		}
 		out.Matches++
@@ -232,31 +239,13 @@ func describeSubject(ctx context.Context, admin *client.Client, subject string, 
 	if out.Mode, err = registry.Mode(ctx, subject); err != nil {
 		return out, err
 	}
-	out.May, err = rightsOn(ctx, admin, subject)
+	topic, isValue := strings.CutSuffix(subject, "-value") // A subject has the ACLs of its topic.
+	if !isValue {
+		topic = strings.TrimSuffix(subject, "-key")
+	}
+	out.May, err = rightsOn(ctx, admin, "topic:"+topic, "write", "delete", "alter-configs")
 	return out, err
 }
 
 // indentedMax bounds the schemas that are indented, since deep nesting multiplies a schema's size.
 const indentedMax = 64 << 10
-
-// rightsOn says which buttons the page of a subject has. A subject has the ACLs of its topic. This is a courtesy: the
-// registry decides, so a permission that cannot be checked counts as granted.
-func rightsOn(ctx context.Context, admin *client.Client, subject string) (map[string]bool, error) {
-	who, err := admin.Access.GetAccess(ctx, &adminv1.GetAccessRequest{})
-	if err != nil {
-		return nil, err
-	}
-	topic, isValue := strings.CutSuffix(subject, "-value")
-	if !isValue {
-		topic = strings.TrimSuffix(subject, "-key")
-	}
-	may := map[string]bool{}
-	for _, action := range []string{"write", "delete", "alter-configs"} {
-		if may[action] = true; who.GetEnabled() {
-			request := &adminv1.ExplainRequest{Principal: who.GetPrincipal(), Action: action, Resource: "topic:" + topic}
-			decision, err := admin.Access.Explain(ctx, request)
-			may[action] = err != nil || decision.GetAllowed()
-		}
-	}
-	return may, nil
-}

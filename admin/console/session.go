@@ -1,6 +1,7 @@
 package console
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -101,6 +102,26 @@ func (o Options) login(w http.ResponseWriter, r *http.Request) {
 	}
 	http.SetCookie(w, o.cookie(r, made.GetToken(), sessionValid))
 	writeJSON(w, map[string]string{"user": given.User})
+}
+
+// changePassword answers POST /ui/password. The cluster lets users change their own password only when they show the
+// present one, for which the session's token is not enough. The change ends the session.
+func (o Options) changePassword(w http.ResponseWriter, r *http.Request) {
+	var given struct{ User, Password, Next string }
+	err := json.NewDecoder(http.MaxBytesReader(w, r.Body, loginMax)).Decode(&given)
+	if err != nil || given.User == "" || given.Next == "" {
+		writeError(w, http.StatusBadRequest, errors.New("a user, the present password and the next one are expected"))
+		return
+	}
+	as := o.client(r)
+	as.Token, as.User, as.Password = "", names.User(given.User), given.Password
+	respond(w, r, as, func(ctx context.Context, admin *client.Client) (any, error) {
+		_, err := admin.Access.AlterUser(ctx, &adminv1.AlterUserRequest{Name: given.User, Password: given.Next})
+		if err == nil {
+			http.SetCookie(w, o.cookie(r, "", -time.Second))
+		}
+		return struct{}{}, err
+	})
 }
 
 func (o Options) cookie(r *http.Request, token string, valid time.Duration) *http.Cookie {

@@ -2,11 +2,13 @@ package console
 
 import (
 	"context"
+	"crypto/sha256"
 	"encoding/json"
-	"maps"
+	"fmt"
 	"net/http"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"google.golang.org/protobuf/encoding/protojson"
@@ -22,6 +24,10 @@ const (
 	lookEvery = time.Second
 	// lookTimeout bounds one look. A cluster without a controller answers late.
 	lookTimeout = 10 * time.Second
+	// accessTimeout bounds the question who looks. The health checks wait as long for a controller.
+	accessTimeout = 3 * time.Second
+	// looksMax bounds the looks that are under way, each for another login.
+	looksMax = 8
 	// operationsMax bounds the operations that the page is told of, newest first.
 	operationsMax = 50
 	// actor is how the admin API records who looks.
@@ -39,6 +45,10 @@ type state struct {
 	Operations []json.RawMessage `json:"operations"`
 	Nodes      []node            `json:"nodes"`
 	Access     json.RawMessage   `json:"access"` // who looks, and what he may
+	// Session differs between two logins. Tabs share the cookie, so one learns from this of a login in another.
+	Session string `json:"session"`
+	// Denied is set for a user who may not describe the cluster. Only Access and Session are set with it.
+	Denied map[string]any `json:"denied,omitempty"`
 }
 
 // node is what one broker says of itself.
@@ -65,70 +75,108 @@ type traffic struct {
 // watcher answers GET /ui/state.
 type watcher struct {
 	options Options
-	// turn has room for one: whoever fills it may look at the cluster, and owns the field below. A
-	// mutex must not be held that long.
-	turn chan struct{}
-	// latest has what each login saw last.
-	latest map[string]look
+	turns   chan struct{} // a semaphore for the looks at the cluster
+
+	mu sync.Mutex // guards looks
+	// looks has the latest look of each login. Requests share one while it is under way, and for lookEvery afterwards.
+	looks map[string]*look
 }
 
 type look struct {
-	at   time.Time
+	done chan struct{}
+	// These are set before done is closed.
 	seen []byte
+	err  error
 }
 
 func newWatcher(options Options) *watcher {
-	return &watcher{options: options, turn: make(chan struct{}, 1), latest: map[string]look{}}
+	return &watcher{options: options, turns: make(chan struct{}, looksMax), looks: map[string]*look{}}
 }
 
 // ServeHTTP implements http.Handler.
 func (w *watcher) ServeHTTP(out http.ResponseWriter, r *http.Request) {
-	ctx, cancel := context.WithTimeout(r.Context(), lookTimeout)
-	defer cancel()
-	latest, err := w.look(ctx, w.options.client(r))
-	if err != nil {
-		writeError(out, http.StatusServiceUnavailable, err)
+	as := w.options.client(r)
+	w.mu.Lock()
+	l, isShared := w.looks[as.Token]
+	if !isShared {
+		l = &look{done: make(chan struct{})}
+		w.looks[as.Token] = l
+	}
+	w.mu.Unlock()
+	if !isShared {
+		// Other requests may wait for this look, so it does not end with this one.
+		l.seen, l.err = w.look(context.WithoutCancel(r.Context()), as)
+		close(l.done)
+		w.expire(as.Token, l)
+	}
+	<-l.done
+	if l.err != nil {
+		writeError(out, http.StatusServiceUnavailable, l.err)
 		return
 	}
 	out.Header().Set("Content-Type", "application/json")
-	_, _ = out.Write(latest) // the caller is gone if this fails
+	_, _ = out.Write(l.seen) // the caller is gone if this fails
 }
 
-// look returns the state as JSON, at most lookEvery old.
+// expire forgets a look after lookEvery, or at once if it has failed.
+func (w *watcher) expire(token string, l *look) {
+	forget := func() {
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		delete(w.looks, token)
+	}
+	if l.err != nil {
+		forget()
+		return
+	}
+	time.AfterFunc(lookEvery, forget)
+}
+
+// look returns the state as JSON.
 func (w *watcher) look(ctx context.Context, as client.Options) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(ctx, lookTimeout)
+	defer cancel()
 	select {
-	case w.turn <- struct{}{}:
-		defer func() { <-w.turn }()
+	case w.turns <- struct{}{}:
+		defer func() { <-w.turns }()
 	case <-ctx.Done():
-		return nil, ctx.Err()
+		return nil, fmt.Errorf("this broker is reading the cluster for %d other users already", looksMax)
 	}
-	maps.DeleteFunc(w.latest, func(_ string, l look) bool { return time.Since(l.at) >= lookEvery })
-	if l, isFresh := w.latest[as.Token]; isFresh {
-		return l.seen, nil
+	// Only the controller answers GetAccess. Without one, that must not use up the time of the diagnosis.
+	var who *adminv1.GetAccessResponse
+	var whoErr error
+	var asked sync.WaitGroup
+	asked.Go(func() { who, whoErr = accessOf(ctx, as) })
+	facts, err := health.Gather(ctx, as)
+	asked.Wait()
+
+	var seen state
+	switch refusal := client.AsRefusal(whoErr); {
+	case refusal != nil && refusal.Kind == adminv1.Refusal_UNAUTHENTICATED:
+		return nil, whoErr
+	case client.IsReason(err, "NOT_AUTHORIZED"):
+		seen.Denied = problemOf(err)
+	case err != nil:
+		return nil, err
+	default:
+		seen = stateOf(facts, w.options.Admin)
 	}
+	seen.Session = fmt.Sprintf("%.8x", sha256.Sum256([]byte(as.Token)))
+	if whoErr == nil {
+		seen.Access = encode(who)
+	}
+	return json.Marshal(seen)
+}
+
+func accessOf(ctx context.Context, as client.Options) (*adminv1.GetAccessResponse, error) {
+	ctx, cancel := context.WithTimeout(ctx, accessTimeout)
+	defer cancel()
 	admin, err := client.New(as)
 	if err != nil {
 		return nil, err
 	}
 	defer admin.Close()
-	who, err := admin.Access.GetAccess(ctx, &adminv1.GetAccessRequest{})
-	if client.AsRefusal(err) != nil && !client.IsReason(err, "NO_CONTROLLER") {
-		return nil, err
-	}
-	facts, err := health.Gather(ctx, as)
-	if err != nil {
-		return nil, err
-	}
-	seen := stateOf(facts, w.options.Admin)
-	if who != nil {
-		seen.Access = encode(who)
-	}
-	encoded, err := json.Marshal(seen)
-	if err != nil {
-		return nil, err
-	}
-	w.latest[as.Token] = look{time.Now(), encoded}
-	return encoded, nil
+	return admin.Access.GetAccess(ctx, &adminv1.GetAccessRequest{})
 }
 
 func stateOf(f health.Facts, self string) state {

@@ -18,15 +18,18 @@ const clickThrough = `(async (name, id, address) => {
 	const box = document.getElementById("dialog");
 	box.close();
 	box.replaceChildren();
+	let refusedInForm;
+	const staysOpen = new Promise((done) => { refusedInForm = done; });
 	const person = setInterval(() => {
 		if (!box.open) return;
+		if (box.querySelector("#problem [role=alert]")) return refusedInForm();
 		const field = box.querySelector("input[name=address]");
 		if (field) field.value = address;
 		box.querySelector("#dialog-yes")?.click();
 	}, 20);
 	let shown;
 	try {
-		await actions[name]({ id }, await (await fetch("/ui/state")).json());
+		await Promise.race([staysOpen, actions[name]({ id }, await (await fetch("/ui/state")).json())]);
 		shown = box.open && box.querySelector("[role=alert]");
 	} catch (error) {
 		shown = refusal(error);

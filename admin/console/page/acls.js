@@ -1,8 +1,8 @@
 // ACLs: which principal may do what, and which ACL decides a request.
 import { call } from "./api.js";
 import { authorizationNote, may } from "./access.js";
-import { choice, commandLine, confirm, field, refusal, tell } from "./dialog.js";
-import { button, element, link, named, number, pill, searchForm, table, withCommands } from "./dom.js";
+import { choice, commandLine, confirm, field, tell } from "./dialog.js";
+import { button, element, link, matches, named, number, pill, searchForm, table, withCommands } from "./dom.js";
 
 export const title = "ACLs";
 
@@ -16,24 +16,21 @@ export function forget() {
 }
 
 // The argument is a principal, whose ACLs are then the only ones. Who may not list ACLs can still check their own access.
-export const load = (principal) => call("Access", "ListRules", { principal }).catch((error) => {
-  if (error.reason !== "NOT_AUTHORIZED") throw error;
-  return { denied: error };
-});
+export const load = ({ access }, principal) => (access && !may(access, "listAcls") ? {} : call("Access", "ListRules", { principal }));
 
 export const aclsOf = (principal, text) => link("acls/" + encodeURIComponent(principal), text);
 
-export function view(state, { rules, denied }, principal) {
+export function view(state, { rules }, principal) {
   const heading = element("div", { class: "title" }, element("h1", null, "ACLs", principal && [" of ", named(principal)]),
     button("Add an ACL", "addAcl", { principal }, "main"), button("Check access", "checkAccess", { principal }));
-  if (denied) return [heading, refusal(denied)];
-  const found = rules.filter((r) => r.principal.includes(search) || r.resource.includes(search));
+  if (!rules) return [heading, element("p", { class: "dim" }, "To see ACLs, you need describe on cluster.access.")];
+  const found = rules.filter((r) => [r.principal, r.effect, r.action, r.resource, r.host].some((text) => matches(text, search)));
   return [
     heading,
     authorizationNote(state.access),
     element("p", { class: "dim" }, "A deny wins over every allow. The ACLs of the built-in roles are under ", link("users", "Users"), ".",
       principal && [" Those for ", element("code", null, "User:*"), " and for a user's roles apply too: ", link("acls", "show all"), "."]),
-    searchForm("Principal or resource contains", "searchAcls"),
+    searchForm("A field contains", "searchAcls"),
     element("div", { class: "card" }, aclTable(found.slice(0, listedMax), may(state.access, "removeAcl"), search ? "No ACL matches." : "There are no ACLs.")),
     found.length > listedMax && element("p", { class: "dim" }, `${number(found.length - listedMax)} more ACLs are not shown. Search to find them.`),
   ];

@@ -1,18 +1,21 @@
 // Brokers: add one, take one away, and balance what they hold.
-import { call, Refused, pause } from "./api.js";
+import { call, get, Refused, pause } from "./api.js";
+import { may } from "./access.js";
 import { blockers, closeSteps, confirm, field, refusal, shellWord, steps } from "./dialog.js";
-import { button, bytes, element, isKnown, link, number, pill, plural, table, word } from "./dom.js";
+import { button, bytes, element, idIn, isKnown, link, named, number, pill, plural, table, withWholeFlags, word } from "./dom.js";
 import * as loads from "./load.js";
-import { propose } from "./plan.js";
+import { isDecommissioned, isLive, progress } from "./operations.js";
+import { propose, requireWhole } from "./plan.js";
 
 export const title = "Brokers";
 
 // load asks what stands in the way of removing the broker that is looked at.
-export async function load(id) {
-  if (!id) return null;
+export async function load(state, given) {
+  if (!given) return null;
+  const id = idIn(given, "broker");
   const [{ certificate }, removal] = await Promise.all([
-    call("Brokers", "GetDrainCertificate", { broker_id: Number(id) }),
-    call("Cluster", "RemoveNode", { node_id: Number(id), dry_run: true }).catch((error) => {
+    call("Brokers", "GetDrainCertificate", { broker_id: id }),
+    may(state.access, "remove") && call("Cluster", "RemoveNode", { node_id: id, dry_run: true }).catch((error) => {
       if (error.blockers.length === 0 && !error.reason) throw error;
       return { safe_to_remove: false, refused: error, blockers: error.blockers };
     }),
@@ -26,11 +29,11 @@ export function view(state, data, id) {
   return [
     element("div", { class: "title" }, element("h1", null, "Brokers"), button("Add a broker", "addBroker", {}, "main"), button("Rebalance", "balance")),
     element("div", { class: "card" }, table("", ["broker", "address", "state", "role", "#leaders", "#replicas", "#log size", "#disk free", "version"],
-      (state.brokers || []).map((b) => [link("brokers/" + b.broker_id, String(b.broker_id)), b.endpoints.kafka, condition(b), role(b), number(b.leaders), number(b.replicas), bytes(b.bytes), room(nodes.get(b.broker_id)), b.version]),
+      (state.brokers || []).map((b) => [link("brokers/" + b.broker_id, String(b.broker_id)), b.endpoints.kafka, condition(b), role(b), number(b.leaders), number(b.replicas), logSize(b), room(nodes.get(b.broker_id)), b.version]),
       "Unknown: the controller does not answer.")),
     waiting(state).map((address) => element("p", { class: "card", "data-key": address },
       `A broker at ${address} waits to be added. `, button("Add it", "addBroker", { address }))),
-    state.balance && loads.view(state.balance.brokers),
+    loads.present(state),
   ];
 }
 
@@ -50,9 +53,14 @@ export const offers = {
   SHOW_OPERATION: ({ operation_id: id }) => link("operations/" + id, "Show the operation"),
 };
 
-function condition(b) {
+export function condition(b) {
   if (b.fenced) return pill("down", "bad");
   return pill(word(b.state), b.state === "ACTIVE" ? "good" : "warn");
+}
+
+function logSize(b) {
+  if (isKnown(b.bytes)) return bytes(b.bytes);
+  return b.replicas === 0 ? "no replicas" : `unknown: ${b.fenced ? "it is down" : "not reported yet"}`;
 }
 
 const role = (b) => (b.controller ? "controller" : word(b.role));
@@ -60,40 +68,51 @@ const room = (node) => (node && isKnown(node.disk_free) ? `${Math.floor((100 * n
 
 function detail(state, data, id) {
   const b = (state.brokers || []).find((one) => one.broker_id === id);
-  if (!b) return element("h1", null, `The cluster has no broker ${id}.`);
+  if (!b) return element("h1", null, state.brokers ? `The cluster has no broker ${id}.` : `Broker ${id} is unknown: the controller does not answer.`);
+  const unload = state.operations?.find((o) => o.kind === "UNLOAD" && o.node_id === id && isLive(o));
+  const isLeaving = isDecommissioned(state, id) || b.state === "LEAVING";
+  const hasOtherVoter = state.brokers.some((other) => other !== b && other.role === "VOTER" && !other.fenced);
   const node = state.nodes.find((n) => n.id === id);
   return [
     element("div", { class: "title" }, element("h1", null, "Broker ", String(id)), condition(b),
-      b.state !== "ACTIVE" && button("Activate", "activate", { id }), b.role === "LEARNER" && button("Promote to voter", "promote", { id }),
-      button("Replace", "replaceBroker", { id }),
-      b.controller && button("Transfer the controller role", "transfer", { id })),
+      b.state !== "ACTIVE" && !unload && !isLeaving && button("Activate", "activate", { id }),
+      b.role === "LEARNER" && !b.fenced && !isLeaving && button("Promote to voter", "promote", { id }),
+      !isLeaving && button("Replace", "replaceBroker", { id }),
+      isLeaving && b.state !== "LEAVING" && button("Cancel the decommission", "cancelDecommission", { id }),
+      b.controller && hasOtherVoter && button("Transfer the controller role", "transfer", { id })),
     node && !node.answers && element("p", { class: "card warning" }, `It does not answer at ${node.address}.`),
     node && node.waits_for && node.waits_for.length > 0 && element("p", { class: "card warning" }, "It is not ready: ", node.waits_for.join("; ")),
     element("dl", { class: "card" }, Object.entries({ "Kafka listener": b.endpoints.kafka, "admin API": b.endpoints.admin, role: role(b), rack: b.rack || "none", version: b.version,
-      leaders: number(b.leaders), replicas: number(b.replicas), "log size": bytes(b.bytes), "disk free": room(node) }).map(([name, value]) => [element("dt", null, name), element("dd", null, value)])),
-    removal(b, data),
+      leaders: number(b.leaders), replicas: number(b.replicas), "log size": logSize(b), "disk free": room(node) }).map(([name, value]) => [element("dt", null, name), element("dd", null, value)])),
+    element("div", null, unload && progress(unload, state)),
+    removal(b, data, Boolean(unload) || isLeaving),
   ];
 }
 
-// removal is the list that ends with "safe to remove". Each line is read from the cluster, none is remembered here.
-function removal(b, { certificate: c, removal: r }) {
+// removal is the list that ends with "safe to remove". Each line is read from the cluster, none is remembered here. r is
+// false for a user who may not remove brokers. While a drain is under way, the blockers would only advise to start one.
+function removal(b, { certificate: c, removal: r }, isUnderWay) {
   const step = (isDone, text) => element("li", { class: isDone ? "done" : "" }, text);
-  const found = [...(r.blockers || [])];
+  const isBlocked = Boolean(r) && !r.safe_to_remove && !isUnderWay;
+  const found = isBlocked ? r.blockers || [] : [];
   const cordoned = found.find((f) => f.next?.action === "UNCORDON")?.next.on;
+  const held = isUnderWay ? `It still holds ${plural(c.replicas, "replica")}.` : `It holds ${plural(c.replicas, "replica")}, ${number(c.movable)} of which other brokers can take.`;
+  const isDrained = c.empty && b.state === "DRAINED";
   return element("section", { class: "card", id: "removal" },
     element("h2", null, "Decommission this broker"),
     element("ol", { class: "steps" },
-      step(c.leaders === 0, c.leaders === 0 ? "It leads no partition." : `It leads ${number(c.leaders)} partitions, whose leadership has to move.`),
-      step(c.empty, c.empty ? "It holds no replica." : `It holds ${number(c.replicas)} replicas, ${number(c.movable)} of which other brokers can take.`),
-      step(c.moves + c.retiring === 0, c.moves + c.retiring === 0 ? "No reassignment involves it." : `${number(c.moves + c.retiring)} reassignments are in progress.`),
+      step(c.leaders === 0, c.leaders === 0 ? "It leads no partition." : `It leads ${plural(c.leaders, "partition")}, whose leadership has to move.`),
+      step(c.empty, c.empty ? "It holds no replica." : held),
+      step(c.moves + c.retiring === 0, c.moves + c.retiring === 0 ? "No reassignment involves it." : `It takes part in ${plural(c.moves + c.retiring, "reassignment")}.`),
       c.store && step(c.store.verdict === "COMPLETE", c.store.verdict === "COMPLETE" ? `The remote store has all ${bytes(c.store.bytes)} of its partitions.`
         : `The remote store is ${word(c.store.verdict)}: ${c.store.message}.`),
-      step(r.safe_to_remove, r.safe_to_remove ? "It is safe to remove: nothing is lost without it." : "It is not safe to remove yet.")),
-    connections(r.clients, c.leaders === 0),
-    !r.safe_to_remove && found.length > 0 && blockers(found),
-    !r.safe_to_remove && found.length === 0 && r.refused && refusal(r.refused),
-    element("div", { class: "buttons" }, cordoned && offers.UNCORDON(cordoned), button("Drain", "drain", { id: b.broker_id }, c.empty ? "" : "main"),
-      element("button", { type: "button", class: "danger", "data-do": "remove", "data-id": b.broker_id, disabled: !r.safe_to_remove }, "Remove permanently")));
+      r && step(r.safe_to_remove, r.safe_to_remove ? "It is safe to remove: nothing is lost without it." : "It is not safe to remove yet.")),
+    r && connections(r.clients, c.leaders === 0),
+    found.length > 0 && blockers(found),
+    isBlocked && found.length === 0 && r.refused && refusal(r.refused),
+    element("div", { class: "buttons" }, cordoned && offers.UNCORDON(cordoned),
+      !isUnderWay && !isDrained && button("Drain", "drain", { id: b.broker_id }, c.empty ? "" : "main"),
+      r && r.safe_to_remove && button("Remove permanently", "remove", { id: b.broker_id }, "danger")));
 }
 
 // connections says how many clients a broker has, and who they are once they have no more reason to be there.
@@ -102,7 +121,7 @@ function connections(clients, isListed) {
   const caption = `It has ${plural(clients.count, "client connection")}. They do not block its removal.`;
   if (!isListed || clients.count === 0) return element("p", { class: "dim" }, clients.count ? caption : "No client is connected.");
   return table(caption, ["address", "listener", "client ID", "principal", "#idle"],
-    clients.connections.map((c) => [c.address, c.listener, c.client_id, c.principal, `${(Number(c.idle_ms) / 1000).toFixed(1)} s`]));
+    clients.connections.map((c) => [c.address, c.listener, named(c.client_id), named(c.principal), `${(Number(c.idle_ms) / 1000).toFixed(1)} s`]));
 }
 
 // The reasons for which a call is made again: the broker is not ready yet, or the controller has just changed.
@@ -121,44 +140,40 @@ async function insist(ask) {
   }
 }
 
+const addNode = (address, replaces, more) => call("Cluster", "AddNode", { node_addr: address.trim(), serve: true, replaces, ...more });
+
+// checkNewcomer throws what speaks against an address, while the form is still open. The cluster takes a member's address
+// for a repeated request, and would report success.
+async function checkNewcomer(address, replaces) {
+  const { already, node_id: id } = await addNode(address, replaces, { dry_run: true }).catch((error) => {
+    if (!passing.includes(error.reason)) throw error;
+    return {};
+  });
+  if (!already || replaces) return;
+  const { members } = await call("Cluster", "ListMembers");
+  if (members.some((m) => m.node_id === id && m.state === "JOINING")) return;
+  throw new Refused(`the broker at ${address} is broker ${id} of this cluster already`, { advice: "give the address of a new broker that was started with --join" });
+}
+
 // admission is what `brokers add` and `brokers replace` do, as steps. After the first one the controller goes on without
 // this page.
 function admission(address, replaces) {
-  const request = { node_addr: address.trim(), serve: true };
   let id = 0;
-  let isOlder = false;
   const admit = async () => {
-    try {
-      id = (await call("Cluster", "AddNode", { ...request, replaces })).node_id;
-    } catch (error) {
-      // A controller of the first release does not know the field, and leaves the check and the last step to this page.
-      if (!replaces || error.code !== "invalid_argument") throw error;
-      isOlder = true;
-      if ((await call("Cluster", "AddNode", { ...request, dry_run: true })).node_id === replaces) {
-        throw new Refused(`the broker at ${address} is broker ${replaces} itself`,
-          { reason: "INVALID_ARGUMENT", advice: "start another one with --join" });
-      }
-      id = (await call("Cluster", "AddNode", request)).node_id;
-    }
+    id = (await addNode(address, replaces)).node_id;
   };
-  const leave = () => isOlder && call("Cluster", "Decommission", { node_ids: [replaces], reason: `replaced by broker ${id}` });
   const checkActive = async () => {
     const { members } = await call("Cluster", "ListMembers");
     if (members.some((m) => m.node_id === id && m.state === "ACTIVE" && !m.fenced)) return;
-    throw new Refused(`broker ${id} is not active yet`,
-      { reason: "NODE_NOT_READY", advice: `\`ister admin cluster preflight join ${id}\` says what it waits for` });
+    throw new Refused(`broker ${id} was added, and is not active yet`,
+      { extent: "partly", reason: "NODE_NOT_READY", advice: `\`ister admin cluster preflight join ${id}\` says what it waits for` });
   };
   const checkShare = async () => {
-    const { plan } = await call("Scaling", "GetOnboarding", { node_id: id, max_moves: 1 });
-    const isOutage = (f) => ["MIN_ISR_AT_RISK", "NOT_IN_SYNC"].includes(f.code);
-    const isOwn = (f) => ["DISK_FULL", "BELOW_SHARE"].includes(f.code) && f.about?.broker_id === id;
-    const obstacle = plan?.findings.find((f) => isOwn(f) || isOutage(f));
-    if (!obstacle) return;
-    throw new Refused(`broker ${id} is in service with less than its share: ${obstacle.message}`,
-      { reason: obstacle.code, advice: obstacle.remedy });
+    const result = await get("/ui/share", { broker: id });
+    if (result.extent !== "done") throw new Refused(result.message, result);
   };
-  return [{ text: `Admit the broker at ${address}`, run: admit }, { text: "Let it catch up", run: checkActive },
-    replaces ? { text: `Decommission broker ${replaces}`, run: leave } : { text: "Plan its share", run: checkShare }];
+  const list = [{ text: `Admit the broker at ${address}`, run: admit }, { text: "Let it catch up", run: checkActive }];
+  return replaces ? list : [...list, { text: "Plan its share", run: checkShare }];
 }
 
 // carryOut does steps one after the other, shows where it is, and reports whether all were done. Each can be repeated.
@@ -170,7 +185,7 @@ async function carryOut(title, list) {
       await insist(step.run);
     } catch (error) {
       step.state = "stopped";
-      steps(title, list, refusal(error), element("p", null, "What was done stays. Ask again to go on from there."),
+      steps(title, list, refusal(error), element("p", null, "What was done stays."),
         element("form", { method: "dialog", class: "buttons" }, element("button", null, "Close")));
       return false;
     }
@@ -180,24 +195,42 @@ async function carryOut(title, list) {
   return true;
 }
 
-const newBroker = (value) => [
-  element("p", null, "Start the new broker on its machine first. It waits until it is added:"),
-  element("pre", null, "ister broker --join --admin-addr HOST:50051 …"),
-  field("address", "Its admin address", { required: true, placeholder: "10.0.0.4:50051", value, autocomplete: "off" }),
-];
+// typingPause is how long an address has to stay as it is before the controller is asked to call it, in milliseconds.
+const typingPause = 700;
 
-// forecast draws what adding a broker that waits would make of the load. It fills itself in, so that the dialog does not
-// wait for a plan.
-function forecast(address, replaces) {
-  if (!address) return null;
-  const place = element("div");
-  const unknown = () => place.append(element("p", { class: "dim" }, "The load afterwards is unknown."));
-  const draw = (f) => place.append(
+// forecast draws what adding the broker at the address in a field would make of the load. It fills itself in, so that the
+// dialog does not wait for a plan.
+function forecast(input, replaces) {
+  const place = element("div", { id: "forecast" });
+  const figures = (address, f) => [
     element("p", null, `With the broker at ${address}, about ${bytes(f.bytes_moved)} move:`), loads.view(f.before, f.after),
-    ...(f.warnings || []).map((w) => element("p", null, pill("warning", "warn"), ` ${w.message}; ${w.remedy}.`)));
-  call("Cluster", "AddNode", { node_addr: address, serve: true, replaces, dry_run: true })
-    .then((answer) => (answer.forecast ? draw(answer.forecast) : unknown()), unknown);
+    ...(f.warnings || []).map((w) => element("p", null, pill("warning", "warn"), ` ${w.message}; ${w.remedy}.`))];
+  const unknown = (why) => [element("p", { class: "dim" }, `There is no forecast: ${why}.`)];
+  const draw = async (address) => {
+    const isCurrent = () => input.isConnected && input.value === address;
+    if (!isCurrent() || !/:\d+\/?$/.test(address.trim())) return;
+    const found = await addNode(address, replaces, { dry_run: true }).then((answer) => {
+      if (answer.already && !replaces) return unknown(`that is broker ${answer.node_id}`);
+      return answer.forecast ? figures(address, answer.forecast) : unknown("the load is unknown");
+    }, (error) => unknown(error.message));
+    if (isCurrent()) place.replaceChildren(...found);
+  };
+  input.addEventListener("input", () => {
+    place.replaceChildren();
+    setTimeout(draw, typingPause, input.value);
+  });
+  setTimeout(draw, 0, input.value); // The dialog is open by then.
   return place;
+}
+
+// askForNewcomer returns the address of the broker to add, or null.
+function askForNewcomer({ address, replaces, effect, ...question }) {
+  const label = field("address", "Its admin address", { required: true, placeholder: "10.0.0.4:50051", value: address, autocomplete: "off" });
+  return confirm({ ...question,
+    content: [element("p", null, "Start the new broker on its machine first. It waits until it is added:"),
+      element("pre", null, withWholeFlags("ister broker --join --admin-addr HOST:50051 …")),
+      label, element("p", null, effect), forecast(label.lastChild, replaces)],
+    send: (form) => checkNewcomer(form.address, replaces).then(() => form.address) });
 }
 
 // goOnWithout opens a page. A removed broker ends, so when it is the one that served this page, another has to go on.
@@ -209,27 +242,25 @@ function goOnWithout(id, state, page) {
 
 export const actions = {
   async addBroker({ address }, state) {
-    const given = await confirm({ title: "Add a broker", goOn: "Add it",
-      content: [newBroker(address || waiting(state)[0]),
-        element("p", null, "Partitions are reassigned to it, and it becomes a voter if the quorum needs one."),
-        forecast(address || waiting(state)[0])],
+    const given = await askForNewcomer({ title: "Add a broker", goOn: "Add it", address: address || waiting(state)[0],
+      effect: "Partitions are reassigned to it, and it becomes a voter if the quorum needs one.",
       command: (form) => `brokers add ${shellWord(form.address || "ADDRESS")}` });
-    if (given && await carryOut("Adding a broker", admission(given.address))) location.hash = "#/operations";
+    if (given && await carryOut("Adding a broker", admission(given))) location.hash = "#/operations";
   },
 
   async replaceBroker({ id }, state) {
-    const given = await confirm({ title: `Replace broker ${id}`, goOn: "Replace it", danger: true,
-      content: [newBroker(waiting(state)[0]),
-        element("p", null, `All replicas of broker ${id} are reassigned to other brokers. Then it is removed permanently.`),
-        forecast(waiting(state)[0], Number(id))],
+    const given = await askForNewcomer({ title: `Replace broker ${id}`, goOn: "Replace it", danger: true, address: waiting(state)[0], replaces: Number(id),
+      effect: `All replicas of broker ${id} are reassigned to other brokers. Then it is removed permanently.`,
       command: (form) => `brokers replace ${id} --with ${shellWord(form.address || "ADDRESS")}` });
     if (!given) return;
-    if (await carryOut(`Replacing broker ${id}`, admission(given.address, Number(id)))) goOnWithout(id, state, "#/operations");
+    if (await carryOut(`Replacing broker ${id}`, admission(given, Number(id)))) goOnWithout(id, state, "#/operations");
   },
 
   async balance() {
-    const operation = await propose({ title: "Rebalance leaders and replicas", service: "Brokers", method: "Rebalance", request: {}, command: "brokers rebalance --wait" });
-    if (operation) location.hash = "#/operations/" + operation.operation_id;
+    const started = await propose({ title: "Rebalance leaders and replicas", service: "Brokers", method: "Rebalance", request: {}, command: "brokers rebalance --wait", needsMoves: true });
+    if (!started) return;
+    if (started.operation) location.hash = "#/operations/" + started.operation.operation_id;
+    requireWhole(started.plan);
   },
 
   async drain({ id }) {

@@ -1,5 +1,5 @@
 // Questions to the person at the page.
-import { element, withCommands, show, shown, table, visible } from "./dom.js";
+import { element, pill, show, shown, table, visible, withCommands, withWholeFlags } from "./dom.js";
 
 const dialog = () => document.getElementById("dialog");
 
@@ -7,7 +7,7 @@ const dialog = () => document.getElementById("dialog");
 // the button that agrees, the dialog only tells something. With send, the dialog makes the request itself and returns its
 // answer; a refusal is shown in the dialog, so that what was typed can be corrected.
 function open(title, content, goOn, danger, send) {
-  const problem = element("div");
+  const problem = element("div", { id: "problem" });
   const form = element("form", { method: "dialog" },
     element("h1", { id: "dialog-title" }, title), content, problem,
     element("div", { class: "buttons" },
@@ -16,6 +16,10 @@ function open(title, content, goOn, danger, send) {
   const box = dialog();
   box.replaceChildren(form);
   box.showModal();
+  // Without a field the focus would go to the first button or summary. Enter must not agree to a loss by mistake, and a
+  // long text is read from its start.
+  if (!form.querySelector("input, select, textarea")) form.querySelector(goOn && !danger ? "#dialog-yes" : "#dialog-no").focus();
+  box.scrollTop = 0;
   let answer = null;
   form.addEventListener("submit", async (event) => {
     const given = event.submitter?.value === "yes" ? Object.fromEntries(new FormData(form)) : null;
@@ -28,15 +32,18 @@ function open(title, content, goOn, danger, send) {
       form.querySelectorAll(".buttons button").forEach((button) => { button.disabled = isHeld; });
       box.oncancel = isHeld ? () => false : null; // The answer may have a password, which is told once.
     };
+    const focused = document.activeElement; // A button loses the focus while it is disabled.
+    problem.replaceChildren();
     hold(true);
     try {
       answer = await send(given);
       box.close();
     } catch (error) {
       problem.replaceChildren(refusal(error));
-      form.lastChild.scrollIntoView({ block: "nearest" });
+      box.scrollTop = box.scrollHeight;
     }
     hold(false);
+    if (box.open && form.isConnected) focused.focus({ preventScroll: true });
   });
   return new Promise((done) => {
     // The browser reports a close a little later, when the next dialog may be open already.
@@ -60,7 +67,7 @@ export function confirm({ title, content, command, goOn, danger, send, prefix = 
   const form = line.closest("form");
   const write = () => {
     const given = Object.fromEntries(new FormData(form));
-    line.textContent = prefix + (typeof command === "function" ? command(given) : command);
+    line.replaceChildren(...withWholeFlags(prefix + (typeof command === "function" ? command(given) : command)));
   };
   form.addEventListener("input", write);
   write();
@@ -85,11 +92,20 @@ export const textArea = (name, label, attributes, text) => element("label", null
 export const choice = (name, label, options, chosen) => element("label", null, label, element("select", { name },
   options.map((o) => (Array.isArray(o) ? o : [o, o])).map(([value, text]) => element("option", { value, selected: value === chosen }, text))));
 
-// refusal shows an answer that said no: why, what to do, and everything that stands in the way.
+const verdicts = { partly: "Only a part was done", unknown: "The outcome is unknown" };
+
+// verdict is a title for an error.
+export const verdict = (error) => verdicts[error.extent] || "The request failed";
+
+const loginReasons = ["LOGIN_REQUIRED", "LOGIN_FAILED", "TOKEN_EXPIRED"];
+export const needsLogin = (error) => Boolean(error) && loginReasons.includes(error.reason);
+
+// refusal shows an answer that said no: why, what to do, and everything that stands in the way. The advice about a
+// login is left out, since it is for the CLI.
 export function refusal(error) {
-  return element("div", { class: "card error", role: "alert" },
-    element("h3", null, visible(error.message)),
-    error.advice && element("p", null, "What to do: ", withCommands(error.advice, error.steps), "."),
+  return element("div", { class: error.extent ? "card warning" : "card error", role: "alert" },
+    element("h3", null, error.extent ? [pill(verdict(error), "warn"), " "] : null, visible(error.message)),
+    Boolean(error.advice) && !needsLogin(error) && element("p", null, "What to do: ", withCommands(error.advice, error.steps), "."),
     error.blockers && error.blockers.length > 0 && blockers(error.blockers),
     error.reason && element("p", { class: "dim" }, error.reason));
 }

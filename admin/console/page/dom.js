@@ -49,14 +49,15 @@ function copyAttributes(old, wanted) {
   }
 }
 
-// table takes columns such as ["name", "#leaders"]; # marks figures. Each row has as many cells.
+// table takes columns such as ["name", "#leaders"]; # marks figures. Each row has as many cells. On a narrow screen
+// each cell is a line, with the name of its column.
 export function table(caption, columns, rows, empty) {
   if (rows.length === 0) return element("p", { class: "dim" }, empty || "There are none.");
   const style = (i) => (columns[i].startsWith("#") ? { class: "num" } : {});
   return element("table", null,
     caption && element("caption", null, caption),
     element("thead", null, element("tr", null, columns.map((c, i) => element("th", { scope: "col", ...style(i) }, c.replace("#", ""))))),
-    element("tbody", null, rows.map((row) => element("tr", null, row.map((cell, i) => element("td", style(i), cell))))));
+    element("tbody", null, rows.map((row) => element("tr", null, row.map((cell, i) => element("td", { ...style(i), "data-column": columns[i].replace("#", "") }, cell))))));
 }
 
 let isAllowed = () => true;
@@ -72,12 +73,16 @@ export function button(text, action, data, look) {
   return element("button", attributes, text);
 }
 
+// withWholeFlags is a command whose line does not break at a hyphen of a flag or of a subcommand.
+export const withWholeFlags = (command) => command.split(/((?<= )(?=\S*-)[a-z-]{2,32}(?= |$))/).map((part, i) =>
+  (i % 2 === 0 ? part : element("span", { class: "whole" }, part)));
+
 // withCommands shows what is in backquotes as code. The steps that came with advice say which of that are commands of
 // `ister admin`, which the cluster writes short, and which of them may lose data.
 export const withCommands = (text, steps) => (text || "").split("`").map((part, i) => {
   if (i % 2 === 0) return part;
   const step = (steps || []).find((s) => s.command?.length > 0 && s.says.includes("`" + part + "`"));
-  const code = element("code", null, step && part.startsWith(step.command[0]) ? "ister admin " + part : part);
+  const code = element("code", null, withWholeFlags(step && part.startsWith(step.command[0]) ? "ister admin " + part : part));
   return step?.loses_data || step?.losesData ? [code, " ", element("strong", null, "(may lose data)")] : code;
 });
 
@@ -93,7 +98,32 @@ export function shown(id) {
 }
 
 // named is a name in a sentence or a cell. One in a right-to-left script does not reorder what stands around it.
-export const named = (id) => element("bdi", null, shown(id));
+export const named = (id) => exact(shown(id));
+
+// matches reports whether a name has what somebody searches for, as it is or as it is shown.
+export const matches = (id, search) => id.includes(search) || shown(id).includes(search);
+
+// unseen matches what a reader would miss. Joiners, variation selectors and tags are a part of the word or the emoji
+// before them, and are unseen only after ASCII or something else that is unseen.
+const unseen = new RegExp("(" + [
+  /^ +|(?<! ) +(?=$|[\r\n\t])|(?<=[^ \n]) {2,}/u,
+  /(?![ \u200c\u200d\ufe0e\ufe0f\u{e0020}-\u{e007f}])[\p{Cc}\p{Cf}\p{Z}\p{Default_Ignorable_Code_Point}\p{Noncharacter_Code_Point}]/u,
+  /(?<![^\0-\x7f\p{Cc}\p{Cf}\p{Z}\p{Default_Ignorable_Code_Point}]\ufe0f?)[\u200c\u200d\ufe0e\ufe0f](?!\u20e3)|[\u200c\u200d](?![^\0-\x7f])/u,
+  /(?<![\u{1f3f4}\u{e0020}-\u{e007f}])[\u{e0020}-\u{e007f}]+/u,
+].map((part) => part.source).join("|") + ")", "u");
+const signs = { " ": "·", "\t": "→", "\n": "↵", "\r": "\\r" };
+const sign = (c) => signs[c] || "U+" + c.codePointAt(0).toString(16).toUpperCase().padStart(4, "0");
+
+// exact shows a text so that no other looks the same. The style sheet draws the signs, so a copy has the text itself.
+export function exact(text) {
+  const marked = (part) => {
+    const [kept, after] = part === "\n" ? ["", part] : [part, ""]; // The line breaks after its sign.
+    return [element("span", { class: "unseen", "data-sign": [...part].map(sign).join("") }, kept), after];
+  };
+  const out = element("bdi", { "data-note": text !== text.normalize() && "not NFC" });
+  text.split(unseen).forEach((part, i) => out.append(...(i % 2 === 0 ? [part] : marked(part))));
+  return out;
+}
 
 // visible is a text of several lines, with escapes for what would hide or reorder a part of it.
 export const visible = (text) => text.replace(unprintable, (c) => ("\n\r\t".includes(c) ? c : hex(c)));
@@ -126,5 +156,13 @@ export function duration(seconds) {
 }
 
 export const ago = (time) => (time ? duration(Math.max(1, (Date.now() - new Date(time)) / 1000)) + " ago" : "unknown");
+export const clock = (time) => new Date(time).toLocaleTimeString("en-GB");
 export const word = (code) => (code || "").toLowerCase().replaceAll("_", " ");
 export const plural = (n, what) => `${number(n)} ${what}${Number(n) === 1 ? "" : "s"}`;
+
+// idIn reads the number in an address such as #/brokers/2. prefix may stand before it.
+export function idIn(text, what, prefix = "") {
+  const digits = text.startsWith(prefix) ? text.slice(prefix.length) : text;
+  if (!/^[1-9]\d{0,8}$/.test(digits)) throw new Error(`There is no ${what} "${text}": expected an id such as ${prefix}2.`);
+  return Number(digits);
+}

@@ -1,5 +1,5 @@
 // What each broker carries, as bars over a scale: now, or before and after a plan.
-import { bytes, element, isKnown } from "./dom.js";
+import { bytes, element, isKnown, word } from "./dom.js";
 
 const perSecond = (value) => bytes(value) + "/s";
 const percent = (value) => `${Math.round(value)} %`;
@@ -10,13 +10,33 @@ const diskUse = (b) => (isKnown(b.disk_total_bytes) ? (100 * b.disk_used_bytes) 
 // 2 KiB/s, so that a trickle does not fill it.
 export const rateScale = (most) => 2 ** Math.ceil(Math.log2(Math.max(most, 2048)));
 
+// present is the view of a state. The cluster tells the load of active brokers only, so the others have their disk and,
+// in place of the other figures, their state.
+export function present({ balance, brokers, nodes }) {
+  if (!balance || !brokers) return null;
+  const inactive = (b) => {
+    const node = nodes.find((n) => n.id === b.broker_id);
+    const disk = isKnown(node?.disk_size) && { disk_total_bytes: node.disk_size, disk_used_bytes: node.disk_size - node.disk_free };
+    return { broker_id: b.broker_id, state: word(b.state), ...disk };
+  };
+  return view(brokers.map((b) => balance.brokers.find((load) => load.broker_id === b.broker_id) || inactive(b)));
+}
+
+// unknownLoads says why client loads are unknown, each reason once.
+function unknownLoads(loads) {
+  const reasons = Map.groupBy(loads.filter((b) => b.client_load_unknown_reason), (b) => b.client_load_unknown_reason);
+  return [...reasons].map(([reason, of]) => element("p", { class: "dim" }, `Unknown for broker ${of.map((b) => b.broker_id).join(", ")}: ${reason}`));
+}
+
+const resource = (b) => (b.client_load_resource ? ` (${word(b.client_load_resource)})` : "");
+
 // view takes the loads of the brokers at one time, or at two. Both directions of traffic have one scale.
 export function view(...times) {
   const rates = times.flat().flatMap((b) => [b.in_bytes_per_second, b.out_bytes_per_second]).filter(isKnown);
   const top = rateScale(Math.max(...rates, 0));
   const isPlan = times.length > 1;
   return element("div", { class: "loads" },
-    !isPlan && chart(times, { title: "Client load, as a share of capacity", of: clientLoad, top: 100, write: percent }),
+    !isPlan && chart(times, { title: "Client load, as a share of capacity", of: clientLoad, top: 100, write: percent, detail: resource, notes: unknownLoads(times[0]) }),
     chart(times, { title: "Traffic in, with replication", of: (b) => b.in_bytes_per_second, top, write: perSecond }),
     chart(times, { title: "Traffic out, with replication", of: (b) => b.out_bytes_per_second, top, write: perSecond }),
     chart(times, { title: "Disk use", of: diskUse, top: 100, write: percent }));
@@ -30,12 +50,13 @@ function chart(times, gauge) {
     element("div", { class: "bars" },
       ids.map((id) => row(id, times.map((loads) => loads.find((b) => b.broker_id === id)), gauge)),
       element("span"),
-      element("div", { class: "ticks" }, ticks.map((tick) => element("span", null, tick)))));
+      element("div", { class: "ticks" }, ticks.map((tick) => element("span", null, tick)))),
+    gauge.notes);
 }
 
 // row has a bar for each time at which the broker is active and its figure is known.
-function row(id, loads, { of, top, write }) {
-  const figure = (b) => (isKnown(of(b)) ? write(of(b)) : "unknown");
+function row(id, loads, { of, top, write, detail = () => "" }) {
+  const figure = (b) => (isKnown(of(b)) ? write(of(b)) + detail(b) : b.state || "unknown");
   const height = 10 / loads.length;
   const bar = (b, i) => b && isKnown(of(b)) && element("path", {
     class: i < loads.length - 1 ? "before" : "now",

@@ -1,6 +1,6 @@
 // The first page: how the cluster is, what to do about it, and what it does right now.
-import { offers } from "./brokers.js";
-import { button, element, isKnown, link, number, pill, plural, table, withCommands, word } from "./dom.js";
+import { condition, offers } from "./brokers.js";
+import { button, clock, element, isKnown, link, number, pill, plural, table, withCommands, word } from "./dom.js";
 import * as loads from "./load.js";
 import * as operations from "./operations.js";
 import * as traffic from "./traffic.js";
@@ -13,17 +13,16 @@ export function view(state) {
   const h = state.health;
   const live = (state.operations || []).filter(operations.isLive);
   return [
-    element("h1", null, summary(h)),
+    element("h1", null, state.oldSince ? `The health is unknown. At ${clock(state.oldSince)} it was: ${h.status}.` : summary(h)),
     element("p", { class: "dim" }, [known(h.brokers_alive, h.brokers, "brokers online"), known(h.voters_alive, h.voters, "voters online"),
-      `${isKnown(h.topics) ? plural(h.topics, "topic") : "topics unknown"} with ${isKnown(h.partitions) ? plural(h.partitions, "partition") : "partitions unknown"}`,
-      `${number(h.under_replicated_partitions)} under-replicated`, `${number(h.offline_partitions)} offline`].join(" · ")),
+      ...partitions(h)].join(" · ")),
     h.findings.filter((f) => !f.cause).map((f) => finding(f, h.findings)),
     live.length > 0 && element("h2", null, "Running operations"),
-    live.map(operations.progress),
+    live.map((o) => operations.progress(o, state)),
     element("h2", null, "Traffic"),
-    traffic.view(state.operations),
+    traffic.view(state),
     element("h2", null, "Balance"),
-    state.balance && loads.view(state.balance.brokers),
+    loads.present(state),
     balance(state),
     element("details", { class: "card" }, element("summary", null, "Health checks"),
       table("", ["check", "status", "result"], h.checks.map((c) => [c.name, pill(c.status, c.status === "ok" ? "good" : tones[c.status]), c.says]))),
@@ -31,6 +30,9 @@ export function view(state) {
 }
 
 const known = (alive, all, what) => (isKnown(alive) ? `${alive} of ${all} ${what}` : what + ": unknown");
+
+const partitions = (h) => (!isKnown(h.topics) ? ["topics: unknown"] : [`${plural(h.topics, "topic")} with ${plural(h.partitions, "partition")}`,
+  `${number(h.under_replicated_partitions)} under-replicated`, `${number(h.offline_partitions)} offline`]);
 
 function summary(h) {
   const worst = h.findings.find((f) => f.severity === "error" || f.severity === "warning");
@@ -55,11 +57,15 @@ function finding(f, all) {
     element("p", { class: "dim" }, "What to do: ", withCommands(f.remedy, f.steps), "."));
 }
 
-function balance(state) {
-  if (!state.balance) return element("p", { class: "dim" }, "Unknown: the controller does not answer.");
-  const most = Math.max(...state.balance.brokers.map((b) => b.leaders), 1);
+// balance has every broker, whatever its state, so that the figures add up to the partitions and their replicas.
+function balance({ brokers }) {
+  if (!brokers) return element("p", { class: "dim" }, "Unknown: the controller does not answer.");
+  const most = Math.max(...brokers.map((b) => b.leaders), 1);
+  const isServing = (b) => b.state === "ACTIVE" && !b.fenced;
   return element("div", { class: "card" },
     element("div", { class: "title" }, element("p", null, "Partition leaders per broker"), button("Rebalance", "balance")),
-    element("div", { class: "bars" }, state.balance.brokers.map((b) => [link("brokers/" + b.broker_id, "broker " + b.broker_id),
-      element("meter", { value: b.leaders, min: 0, max: most, "aria-label": `broker ${b.broker_id} leads ${b.leaders}` }), element("span", null, `${plural(b.leaders, "leader")}, ${plural(b.replicas, "replica")}`)])));
+    element("div", { class: "bars", id: "leaders" }, brokers.map((b) => [
+      element("span", null, link("brokers/" + b.broker_id, "broker " + b.broker_id), !isServing(b) && [" ", condition(b)]),
+      element("meter", { value: b.leaders, min: 0, max: most, "aria-label": `broker ${b.broker_id} leads ${b.leaders}` }),
+      element("span", null, `${plural(b.leaders, "leader")}, ${plural(b.replicas, "replica")}`)])));
 }

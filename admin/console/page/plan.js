@@ -1,5 +1,5 @@
 // Plans: what an operation would do is shown first, and started only as shown.
-import { call } from "./api.js";
+import { call, Refused } from "./api.js";
 import { confirm, tell } from "./dialog.js";
 import { bytes, element, withCommands, isKnown, number, plural, table } from "./dom.js";
 import * as loads from "./load.js";
@@ -7,17 +7,27 @@ import * as loads from "./load.js";
 const shownMoves = 50;
 
 // propose asks for a plan, shows it, and starts the operation when the person agrees. The plan's revision goes with it,
-// so that the broker refuses when the cluster has changed since.
-export async function propose({ title, service, method, request, command, goOn }) {
+// so that the broker refuses when the cluster has changed since. It returns the plan and the operation, or null.
+// With needsMoves, a plan without moves is not started.
+export async function propose({ title, service, method, request, command, goOn, needsMoves }) {
   const { plan } = await call(service, method, { ...request, dry_run: true });
-  if (plan.moves.length === 0) {
+  if (plan.moves.length === 0 && needsMoves) {
+    requireWhole(plan);
     await tell(title, element("p", null, "There is nothing to move."), findings(plan));
     return null;
   }
   const fenced = `${command} --placement-revision ${plan.placement_revision}`;
   if (!(await confirm({ title, content: view(plan), command: fenced, goOn: goOn || "Start" }))) return null;
-  const started = await call(service, method, { ...request, placement_revision: plan.placement_revision });
-  return started.operation;
+  const { operation } = await call(service, method, { ...request, placement_revision: plan.placement_revision });
+  return { plan, operation };
+}
+
+// requireWhole throws for a rebalance that leaves partitions out, as RebalanceResult of Go's package ops does.
+export function requireWhole(plan) {
+  const skipped = plan.findings?.find((f) => ["MIN_ISR_AT_RISK", "NOT_IN_SYNC"].includes(f.code));
+  if (!skipped) return;
+  throw new Refused(`the rebalance leaves partitions out: in ${skipped.object}, ${skipped.message}`,
+    { extent: "partly", reason: "REBALANCE_INCOMPLETE", advice: skipped.remedy, steps: skipped.steps });
 }
 
 export function view(plan) {

@@ -16,7 +16,7 @@ export function forget() {
   latest = null;
 }
 
-export async function load(subject, query) {
+export async function load(state, subject, query) {
   const parameters = subject ? { subject, version: query.get("version") || "" } : { search };
   const key = JSON.stringify(parameters);
   if (latest?.key !== key || Date.now() - latest.at > keptFor) latest = { key, at: Date.now(), data: get("/ui/schemas", parameters) };
@@ -32,7 +32,8 @@ export function view(state, data, subject) {
       element("p", null, withCommands(`It needs format level 3, and this cluster is at level ${data.format_level}. Upgrade every broker, and then run \`ister admin cluster upgrade finalize\`.`)))];
   }
   return [
-    element("div", { class: "title" }, element("h1", null, "Schemas"), button("Register a schema", "registerSchema", {}, "main"),
+    element("div", { class: "title" }, element("h1", null, "Schemas"),
+      state.access?.may_write !== false && button("Register a schema", "registerSchema", {}, "main"),
       may(state.access, "setDefaultCompatibility") && button("Set default compatibility", "setCompatibility", { level: data.compatibility })),
     element("p", { class: "dim" }, `The default compatibility is ${data.compatibility}, and the mode is ${data.mode}.`,
       state.access?.enabled && " Only the subjects of topics that you may describe are listed."),
@@ -68,9 +69,6 @@ function detail(s) {
 async function change(request) {
   try {
     return await post("/ui/schemas", request);
-  } catch (error) {
-    error.message = error.message.replace(/, \{oldSchema: .*/s, "]"); // The registry quotes all of the earlier schema.
-    throw error;
   } finally {
     latest = null;
   }
@@ -82,8 +80,8 @@ export const actions = {
   },
 
   // A new version begins as a copy of the one that is shown, and keeps its references.
-  async registerSchema({ subject }) {
-    const { type = "AVRO", text = "", references = [] } = subject ? await load(subject, new URLSearchParams(location.hash.split("?")[1])) : {};
+  async registerSchema({ subject }, state) {
+    const { type = "AVRO", text = "", references = [] } = subject ? await load(state, subject, new URLSearchParams(location.hash.split("?")[1])) : {};
     await confirm({ title: subject ? ["Register a new version of ", named(subject)] : "Register a schema", goOn: "Register",
       command: (form) => commandLine("schemas register", [subject || form.subject || "SUBJECT", "FILE"],
         ["--type", form.type.toLowerCase(), ...references.flatMap((r) => ["--reference", `${r.name}=${r.subject}:${r.version}`])]),

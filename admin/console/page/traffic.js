@@ -1,29 +1,36 @@
 // Throughput and produce latency, from the change of each broker's counters between two samples.
-import { bytes, duration, element, isKnown, number } from "./dom.js";
+import { bytes, clock, duration, element, isKnown, number } from "./dom.js";
 import { rateScale } from "./load.js";
 
-const kept = 300; // samples, ten minutes
-const samples = []; // {at, seconds, requests, bytesIn, bytesOut, p99}; the rates are null where no broker was measured
-let last = null; // {at, nodes: id -> counters}
+const kept = 300; // samples
+const keptFor = 600_000; // milliseconds
+const sampleMax = 8; // seconds; an average over a longer time could hide a gap
+// A sample is {at, seconds, hasRequests, requests, bytesIn, bytesOut, p99}. The rates are null unless every broker that
+// serves was measured.
+const samples = [];
+let last = null; // {at, nodes: id -> counters, serving: ids or null}
 
 export function note(state) {
   const at = Date.parse(state.health.checked_at);
   if (last && at <= last.at) return;
   const nodes = new Map(state.nodes.filter((n) => n.traffic).map((n) => [n.id, n.traffic]));
-  if (last) samples.push(sample(last, { at, nodes }));
-  if (samples.length > kept) samples.shift();
-  last = { at, nodes };
+  const serving = state.brokers?.filter((b) => !b.fenced && b.replicas > 0).map((b) => b.broker_id);
+  const now = { at, nodes, serving };
+  if (last) samples.push(sample(last, now));
+  while (samples.length > kept || at - samples[0]?.at > keptFor) samples.shift();
+  last = now;
 }
 
-// sample sums up over the brokers. One that has restarted counts from zero again and is left out once.
+// sample sums up over the brokers. One that has restarted counts from zero again, and so is not measured once.
 function sample(before, now) {
   const seconds = (now.at - before.at) / 1000;
-  const sum = { brokers: 0, requests: 0, bytesIn: 0, bytesOut: 0 };
+  const sum = { requests: 0, bytesIn: 0, bytesOut: 0 };
   const latency = new Map();
+  const measured = [];
   for (const [id, counters] of now.nodes) {
     const old = before.nodes.get(id);
     if (!old || counters.writes < old.writes || counters.read_bytes < old.read_bytes) continue;
-    sum.brokers++;
+    measured.push(id);
     sum.requests += counters.writes - old.writes;
     sum.bytesIn += counters.written_bytes - old.written_bytes;
     sum.bytesOut += counters.read_bytes - old.read_bytes;
@@ -31,23 +38,34 @@ function sample(before, now) {
       latency.set(bound, (latency.get(bound) || 0) + count - (old.latency[bound] || 0));
     }
   }
-  const rate = (total) => (sum.brokers > 0 ? total / seconds : null);
+  const isShort = seconds <= sampleMax;
+  const isWhole = isShort && measured.length > 0 && Boolean(now.serving?.every((id) => measured.includes(id)));
+  const rate = (total) => (isWhole ? total / seconds : null);
   const bucket = [...latency].sort((a, b) => a[0] - b[0]).find(([, count]) => count >= 0.99 * sum.requests);
   const p99 = bucket ? Number(bucket[0]) : Infinity;
-  return { at: now.at, seconds, requests: rate(sum.requests), bytesIn: rate(sum.bytesIn), bytesOut: rate(sum.bytesOut), p99: sum.requests > 0 ? p99 : null };
+  return { at: now.at, seconds, hasRequests: isShort && sum.requests > 0, requests: rate(sum.requests),
+    bytesIn: rate(sum.bytesIn), bytesOut: rate(sum.bytesOut), p99: isWhole && sum.requests > 0 ? p99 : null };
 }
 
-// longestGap is the longest time between two samples with produce requests, in which no request came.
+// longestGap is the longest time after a sample with produce requests in which none was seen, as {seconds, isMeasured}.
+// A measured gap counts once it has ended, since producers may simply be done.
 function longestGap() {
-  let longest = 0;
-  let since = null;
+  let longest = { seconds: 0, isMeasured: true };
+  let gap = null;
   for (const s of samples) {
-    if (s.requests > 0) {
-      if (since !== null) longest = Math.max(longest, s.at - s.seconds * 1000 - since);
-      since = s.at;
-    }
+    if (gap && !s.hasRequests) gap = { seconds: gap.seconds + s.seconds, isMeasured: gap.isMeasured && isKnown(s.requests) };
+    const counts = s.hasRequests || !isKnown(s.requests);
+    if (counts && gap?.seconds > longest.seconds) longest = gap;
+    if (s.hasRequests) gap = { seconds: 0, isMeasured: true };
   }
-  return longest / 1000;
+  return longest;
+}
+
+function gapTile(now, isIdle) {
+  const label = "Longest produce gap";
+  const { seconds, isMeasured } = longestGap();
+  if (!isMeasured) return tile(label, "unknown", `${duration(seconds)} were not fully measured`);
+  return tile(label, isIdle ? p99(now) : seconds === 0 ? "none" : duration(seconds), "in the charts, in steps of 2 s");
 }
 
 const lastBucket = 10; // seconds, of the brokers' latency histogram
@@ -59,21 +77,21 @@ function p99(s) {
   return s.p99 > lastBucket ? "> " + latency(lastBucket) : "≤ " + latency(s.p99);
 }
 
-export function view(operations) {
+export function view({ operations, oldSince }) {
   const now = samples.at(-1);
   if (!now) return element("p", { class: "dim" }, "Rates need a second sample, which comes in two seconds.");
-  const longest = longestGap();
-  const isIdle = samples.every((s) => !s.requests);
-  const quiet = isIdle && (isKnown(now.requests) ? "Idle: no produce requests" : "Unknown: the brokers' metrics cannot be read");
+  const isIdle = samples.every((s) => !s.requests && !s.hasRequests);
+  const quiet = isIdle && (isKnown(now.requests) ? "Idle: no produce requests" : "Unknown: not every broker could be measured");
+  const ending = oldSince ? clock(oldSince) : "now";
   return [
     element("div", { class: "tiles" },
       tile("From producers", perSecond(now.bytesIn), isKnown(now.requests) && number(now.requests) + " batches/s"),
       tile("To consumers", perSecond(now.bytesOut), "without replication"),
       tile("p99 produce latency", p99(now)),
-      tile("Longest produce gap", isIdle ? p99(now) : longest === 0 ? "none" : duration(longest), "in the charts, in steps of 2 s")),
+      gapTile(now, isIdle)),
     element("div", { class: "pairs" },
-      chart({ title: "From producers", values: samples.map((s) => s.bytesIn), scale: rateScale, write: perSecond, quiet, operations }),
-      chart({ title: "p99 produce latency", values: samples.map((s) => s.p99 && Math.min(s.p99, lastBucket)), scale: (peak) => Math.max(peak, 0.01), write: latency, quiet, operations })),
+      chart({ title: "From producers", values: samples.map((s) => s.bytesIn), scale: rateScale, write: perSecond, quiet, operations, ending }),
+      chart({ title: "p99 produce latency", values: samples.map((s) => s.p99 && Math.min(s.p99, lastBucket)), scale: (peak) => Math.max(peak, 0.01), write: latency, quiet, operations, ending })),
   ];
 }
 
@@ -83,7 +101,7 @@ const spanMin = 60_000; // milliseconds that a chart covers at least
 
 // chart draws values over time. scale gives the top of the axis for their peak. With quiet, it has that
 // text in place of a line and a scale. Dashed lines mark where an operation began.
-function chart({ title, values, scale, write, quiet, operations }) {
+function chart({ title, values, scale, write, quiet, operations, ending }) {
   const peak = Math.max(...values.filter(isKnown), 0);
   const top = scale(peak);
   const ticks = quiet ? [] : [write(top), write(top / 2), "0"];
@@ -105,5 +123,5 @@ function chart({ title, values, scale, write, quiet, operations }) {
           marks.map((at) => element("path", { class: "mark", d: `M${x(at)} 0V98`, fill: "none" })),
           !quiet && element("path", { class: "line", d: line })),
         quiet && element("span", { class: "quiet" }, quiet)),
-      element("div", { class: "ticks" }, element("span", null, duration(span / 1000) + " ago"), element("span", null, "now"))));
+      element("div", { class: "ticks" }, element("span", null, duration(span / 1000) + " earlier"), element("span", null, ending))));
 }

@@ -1,9 +1,9 @@
 // Users, their SCRAM credentials, and their roles.
 import { call } from "./api.js";
-import { authorizationNote } from "./access.js";
+import { authorizationNote, changeUser, may } from "./access.js";
 import { aclsOf, aclTable } from "./acls.js";
-import { commandLine, confirm, field, refusal, tell } from "./dialog.js";
-import { ago, button, element, named, number, searchForm, table } from "./dom.js";
+import { commandLine, confirm, field, tell } from "./dialog.js";
+import { ago, button, element, matches, named, number, searchForm, table } from "./dom.js";
 
 export const title = "Users";
 
@@ -14,23 +14,21 @@ export function forget() {
   search = "";
 }
 
-export async function load() {
-  try {
-    const [{ users }, { roles }] = await Promise.all([call("Access", "ListUsers"), call("Access", "ListRoles")]);
-    return { users, roles };
-  } catch (error) {
-    if (error.reason !== "NOT_AUTHORIZED") throw error;
-    return { denied: error };
-  }
+export async function load({ access }) {
+  if (access && !may(access, "listUsers")) return {};
+  const [{ users }, { roles }] = await Promise.all([call("Access", "ListUsers"), call("Access", "ListRoles")]);
+  return { users, roles };
 }
 
 const names = (list) => (list.length === 0 ? "none" : list.map((name, i) => [i > 0 && ", ", named(name)]));
 
-export function view({ access }, { users, roles, denied }) {
-  const heading = [element("div", { class: "title" }, element("h1", null, "Users"), button("Create a user", "createUser", {}, "main")),
+export function view({ access }, { users, roles }) {
+  const me = access?.enabled ? access.principal.replace("User:", "") : null;
+  const heading = [element("div", { class: "title" }, element("h1", null, "Users"), me && button("Change your password", "changePassword", { name: me }),
+    button("Create a user", "createUser", {}, "main")),
     access?.enabled && element("p", { class: "dim" }, "You are ", named(access.principal), ". Your roles: ", names(access.roles), ".")];
-  if (denied) return [...heading, refusal(denied)];
-  const found = users.filter((u) => u.name.includes(search));
+  if (!users) return [...heading, element("p", { class: "dim" }, "To see other users, you need describe on cluster.access.")];
+  const found = users.filter((u) => matches(u.name, search));
   return [
     ...heading,
     authorizationNote(access),
@@ -38,7 +36,7 @@ export function view({ access }, { users, roles, denied }) {
     element("div", { class: "card" }, table("", ["user", "roles", "SASL mechanisms", "created", ""],
       found.slice(0, listedMax).map(({ name, roles: held, mechanisms, created_at: created }) => [named(name), element("div", { class: "roles" }, names(held)), mechanisms.join(", ") || "no password", ago(created),
         element("div", { class: "actions" }, aclsOf("User:" + name, "ACLs"), button("Roles", "changeRoles", { name }),
-          button("New password", "newPassword", { name }), button("Delete", "deleteUser", { name }))]),
+          name !== me && button("New password", "newPassword", { name }), button("Delete", "deleteUser", { name }))]),
       search ? "No user matches." : "There are no users.")),
     found.length > listedMax && element("p", { class: "dim" }, `${number(found.length - listedMax)} more users are not shown. Search to find them.`),
     element("h2", null, "Roles"),
@@ -92,9 +90,15 @@ export const actions = {
       send: ({ password }) => call("Access", "AlterUser", { name, password, new_password: !password }) }));
   },
 
+  changePassword: ({ name }) => confirm({ title: "Change your password", goOn: "Change it", command: commandLine("users alter", [name], ["--password-file", "FILE"]),
+    content: [element("p", null, "Your sessions and tokens end, and you log in again."),
+      field("password", "Your present password", { type: "password", required: true, autocomplete: "current-password" }),
+      field("next", "Your new password", { type: "password", required: true, minlength: 8, autocomplete: "new-password" })],
+    send: ({ password, next }) => changeUser("/ui/password", { user: name, password, next }, "your password may have been changed", "try to log in with the new one") }),
+
   async deleteUser({ name }) {
     const agreed = await confirm({ title: ["Delete the user ", named(name), "?"], goOn: "Delete it", danger: true,
-      command: commandLine("users delete", [name]), content: element("p", null, "Its password, roles, tokens and ACLs are deleted with it.") });
+      command: commandLine("users delete", [name]), content: element("p", null, "Its password, roles, tokens and the ACLs that allow it something are deleted with it.") });
     if (agreed) await call("Access", "DeleteUser", { name });
   },
 };

@@ -15,7 +15,7 @@ import (
 // answerMax bounds one answer of the browser, on a busy machine.
 const answerMax = 60 * time.Second
 
-// Browser is a headless browser with one page. Messages to it are JSON, each ended by a zero
+// Browser is a headless browser with one page at a time. Messages to it are JSON, each ended by a zero
 // byte. Only one goroutine of the test may use it. What goes wrong ends the test.
 type Browser struct {
 	t        *testing.T
@@ -24,6 +24,7 @@ type Browser struct {
 	last     int
 	session  string
 	seen     []Message // events, since the last look
+	errors   []string  // of the log of any page, since the last call of Errors
 }
 
 // Message is an answer or an event of the browser.
@@ -76,6 +77,15 @@ func Start(t *testing.T) *Browser {
 			t.Logf("chromium ended: %v", err)
 		}
 	})
+	c.NewTab()
+	return c
+}
+
+// NewTab opens a blank page, which further calls are for. It returns the function that goes back to the page before.
+func (c *Browser) NewTab() (goBack func()) {
+	c.t.Helper()
+	before := c.session
+	c.session = ""
 	var target struct{ TargetID string }
 	c.Call("Target.createTarget", map[string]any{"url": "about:blank"}, &target)
 	var attached struct{ SessionID string }
@@ -84,7 +94,30 @@ func Start(t *testing.T) *Browser {
 	for _, domain := range []string{"Page", "Network", "Log", "Runtime"} {
 		c.Call(domain+".enable", nil, nil)
 	}
-	return c
+	return func() { c.session = before }
+}
+
+// Errors returns what pages have logged as errors since the last call. A request that failed is "URL: why".
+func (c *Browser) Errors() []string {
+	c.t.Helper()
+	c.Call("Runtime.evaluate", map[string]any{"expression": "0"}, nil) // Earlier events come before its answer.
+	found := c.errors
+	c.errors = nil
+	return found
+}
+
+func (c *Browser) noteError(m Message) {
+	var event struct {
+		Type  string
+		Entry struct{ Level, URL, Text string }
+	}
+	_ = json.Unmarshal(m.Params, &event) // Other events have other fields.
+	switch {
+	case m.Method == "Log.entryAdded" && event.Entry.Level == "error":
+		c.errors = append(c.errors, event.Entry.URL+": "+event.Entry.Text)
+	case m.Method == "Runtime.exceptionThrown", m.Method == "Runtime.consoleAPICalled" && event.Type == "error":
+		c.errors = append(c.errors, string(m.Params))
+	}
 }
 
 func (c *Browser) read(in *os.File) {
@@ -112,6 +145,7 @@ func (c *Browser) next() (Message, error) {
 		if !ok {
 			return m, errors.New("chromium has ended")
 		}
+		c.noteError(m)
 		return m, nil
 	case <-deadline.C:
 		return Message{}, fmt.Errorf("chromium said nothing for %s", answerMax)

@@ -147,7 +147,7 @@ func (s *Server) contained(r *runfile.Run) error {
 	if shared(r.Setup) && !mayGoOn {
 		return notContained(r)
 	}
-	if s.config.Filter.commands() || s.stepTable[r.Scenario] == nil { // what does not ship was started by a person
+	if s.config.Filter.commands() || s.stepTable[toolsetOf(r)] == nil { // what does not ship was started by a person
 		return nil
 	}
 	commands, err := s.commandsOf(r.Scenario, r.Params)

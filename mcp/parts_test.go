@@ -52,7 +52,10 @@ func TestAPartIsAToolsetWithItsStepsAndWhatStartsThem(t *testing.T) {
 		c.fails(startName, map[string]any{"scenario": name, "more_scenarios": "soak"}, codeInvalidArgument)
 		c.fails(startName, map[string]any{"scenario": name, "setup": "attach"}, codeInvalidArgument)
 		started := c.ok(startName, map[string]any{"scenario": name, "pause": "each"})
-		c.ok("broker_scaling_cluster", nil)
+		done := c.ok("broker_scaling_cluster", nil)
+		if next, _ := done["next_step"].(map[string]any); done["scenario"] != name || next["tool"] != "broker_scaling_topics" {
+			t.Errorf("the first step of %s gives %v", name, done)
+		}
 		c.ok("scenario_stop", map[string]any{"run_id": started["run_id"]})
 	}
 }

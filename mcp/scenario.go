@@ -10,6 +10,7 @@ import (
 
 	"github.com/ister-mq/ister/internal/leaf/plural"
 	"github.com/ister-mq/ister/internal/leaf/spelling"
+	"github.com/ister-mq/ister/internal/runfile"
 	"github.com/ister-mq/ister/scenarios"
 )
 
@@ -110,8 +111,8 @@ func (s *Server) scenario(id string) (*scenarios.Listed, error) {
 	return nil, f
 }
 
-// recordedAs is the scenario that a run's record and the tools of its steps name.
-func recordedAs(l *scenarios.Listed) string { return cmp.Or(l.PartOf, l.ID) }
+// toolsetOf is the scenario whose tools do the steps of a run.
+func toolsetOf(r *runfile.Run) string { return cmp.Or(r.PartOf, r.Scenario) }
 
 // oneOf checks a value against what a scenario has.
 func oneOf(name, value string, known []string) error {

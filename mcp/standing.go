@@ -107,9 +107,9 @@ func (s *Server) nextOf(at *standing) *nextStep {
 		if len(at.state.StepsLeft) == 0 {
 			return nil
 		}
-		return s.nextStep(at.record.Scenario, at.state.StepsLeft[0])
+		return s.nextStep(toolsetOf(at.record), at.state.StepsLeft[0])
 	}
-	next := s.nextStep(at.record.Scenario, p.Step)
+	next := s.nextStep(toolsetOf(at.record), p.Step)
 	next.Stage, next.Again = p.Stage, p.Failed
 	if p.Risk != "" {
 		next.Risk = p.Risk

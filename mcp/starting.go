@@ -1,6 +1,7 @@
 package mcp
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -193,13 +194,13 @@ func stepsOf(id string, aspects []string) ([]string, error) {
 // firstPause is the step before which a new run pauses, or nil.
 func (s *Server) firstPause(found *scenarios.Listed, in input) *nextStep {
 	if from := in.text("from"); in.text("pause") != "each" && from != "" {
-		return s.nextStep(recordedAs(found), from)
+		return s.nextStep(cmp.Or(found.PartOf, found.ID), from)
 	}
 	if in.text("pause") != "each" {
 		return nil
 	}
 	if steps, err := stepsOf(found.ID, in.texts("aspects")); err == nil && len(steps) > 0 {
-		return s.nextStep(recordedAs(found), steps[0])
+		return s.nextStep(cmp.Or(found.PartOf, found.ID), steps[0])
 	}
 	return nil
 }
@@ -207,9 +208,8 @@ func (s *Server) firstPause(found *scenarios.Listed, in input) *nextStep {
 // startedBefore answers a start whose run is there already, such as one that is
 // repeated since its answer was lost.
 func (s *Server) startedBefore(found *scenarios.Listed, r *runfile.Run) (*answer, error) {
-	isOtherPart := found.PartOf != "" && !slices.Equal(r.Aspects, found.Aspects)
 	isItsSuite := r.IsSuite() && r.Cells[0].Scenario == found.ID
-	if !isItsSuite && (r.Scenario != recordedAs(found) || isOtherPart) {
+	if !isItsSuite && r.Scenario != found.ID {
 		return nil, &failure{Code: codeRunExists, Message: fmt.Sprintf("run %s is of the scenario %s", r.ID, r.Scenario), Got: r.ID, Expected: "a run_id that is free", Fix: &fix{Tool: "scenario_status", Args: map[string]any{}, Why: "lists the runs"}}
 	}
 	return &answer{

@@ -201,7 +201,7 @@ func (s *Server) doStep(ctx context.Context, in input, scenario, name string) (*
 	if err != nil {
 		return nil, err
 	}
-	if scenario != "" && record.Scenario != scenario {
+	if scenario != "" && toolsetOf(record) != scenario {
 		return nil, &failure{Code: codeStepUnknown, Message: fmt.Sprintf("run %s is of the scenario %s", record.ID, record.Scenario), Got: record.ID, Expected: "a run of " + scenario, Fix: &fix{Tool: "scenario_status", Args: map[string]any{}, Why: "lists the runs"}}
 	}
 	if err := s.contained(record); err != nil {
@@ -329,7 +329,7 @@ func (o *orderedStep) planHolds(ctx context.Context, at *standing, next *nextSte
 // failed is the refusal that a failed step answers with.
 func (o *orderedStep) failed(at *standing, last *runfile.Step) error {
 	f := &failure{Code: codeStepFailed, Message: fmt.Sprintf("step %s failed: %s", o.step, abridgeTo(last.Error, 600)), Got: abridgeTo(last.Error, 300), Expected: "the step to succeed"}
-	if t, ok := o.server.stepTable[at.record.Scenario][o.step]; ok {
+	if t, ok := o.server.stepTable[toolsetOf(at.record)][o.step]; ok {
 		f.Advice = t.Otherwise
 		if t.Until != "" {
 			f.Expected = t.Until
@@ -350,7 +350,7 @@ func (o *orderedStep) failed(at *standing, last *runfile.Step) error {
 func (o *orderedStep) answer(at *standing, last *runfile.Step) *answer {
 	r := at.record
 	out := stepped{RunID: r.ID, Scenario: r.Scenario, Step: o.step, Status: "running", Outputs: map[string]any{}, Judged: judgedOf(r), Ended: at.ended(), Verdict: string(r.Verdict)}
-	if t, ok := o.server.stepTable[r.Scenario][o.step]; ok {
+	if t, ok := o.server.stepTable[toolsetOf(r)][o.step]; ok {
 		out.Stage, out.Title = t.Stage, t.Title
 	}
 	a := &answer{}
@@ -409,7 +409,7 @@ func (s *Server) onlyRunOf(scenario string) (string, error) {
 	}
 	live := []string{}
 	for _, info := range infos {
-		if info.Live && info.Run.Scenario == scenario {
+		if info.Live && toolsetOf(info.Run) == scenario {
 			live = append(live, info.Run.ID)
 		}
 	}

@@ -152,6 +152,7 @@ type Run struct {
 	SchemaVersion int               `json:"schema_version"`
 	ID            string            `json:"run_id"`
 	Scenario      string            `json:"scenario"`
+	PartOf        string            `json:"part_of,omitempty"` // the shipped scenario that includes it
 	Title         string            `json:"title"`
 	Aspects       []string          `json:"aspects"`
 	Setup         string            `json:"setup"`

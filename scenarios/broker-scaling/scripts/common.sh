@@ -14,7 +14,7 @@ usage() {
 ${synopsis:?}
   --dry-run             check, and change nothing
   --timeout DURATION    how long to wait for the replicas to move (default 1h)
-  --admin-addr, --context, --ca-file, --certificate-file, --token-file
+  --admin-addr, --context, --ca-file, --certificate-file, --token-file, --practice
                         which cluster, as for "ister admin", whose variables and stored context work too
 
 ISTER names the binary if it is not on the PATH. Running it again is safe, and continues an interrupted run.
@@ -36,6 +36,7 @@ parse_arguments() {
       -h | --help) usage && exit ;;
       --dry-run) dry_run=true ;;
       --yes) confirmed=true ;;
+      --practice) connection+=("$1") ;;
       --*=*) set -- '' "${1%%=*}" "${1#*=}" "${@:2}" ;;
       --timeout | --admin-addr | --context | --ca-file | --certificate-file | --token-file)
         [ -n "${2:-}" ] || fail 2 "$1 needs a value"

@@ -27,7 +27,7 @@ func TestABoundOnAGapCoversWhatItsTitleSays(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		s, err := spec.Parse(file, source, verb.Registry{})
+		s, err := spec.ParseIncluding(file, source, verb.Registry{}, spec.Sources{Shipped: Source})
 		if err != nil {
 			t.Fatal(err)
 		}

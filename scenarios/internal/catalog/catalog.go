@@ -13,8 +13,8 @@ import (
 	"github.com/ister-mq/ister/scenarios/internal/verb"
 )
 
-// directory holds the shipped scenarios, both in the source tree and among the embedded files.
-const directory = "scenarios"
+// directory is the usual place of scenarios, in Ister's tree and in a user's.
+const directory = spec.ShippedDir
 
 // Names lists the shipped scenarios, sorted.
 func Names() []string {
@@ -44,7 +44,8 @@ func Shipped(name string) (*spec.Scenario, error) {
 		return nil, err
 	}
 	parse, _ := parsed.LoadOrStore(name, sync.OnceValues(func() (*spec.Scenario, error) {
-		return spec.Parse(directory+"/"+name+"/"+spec.File, source, verb.Registry{})
+		file := directory + "/" + name + "/" + spec.File
+		return spec.ParseIncluding(file, source, verb.Registry{}, spec.Sources{Shipped: Source})
 	}))
 	return parse.(func() (*spec.Scenario, error))()
 }

@@ -270,7 +270,8 @@ func readIncluded(path string) ([]byte, error) {
 func Parse(path string, source []byte) File {
 	f := File{Path: path}
 	var err error
-	if f.Scenario, err = spec.ParseIncluding(path, source, verb.Registry{}, readIncluded); err == nil {
+	sources := spec.Sources{File: readIncluded, Shipped: Source}
+	if f.Scenario, err = spec.ParseIncluding(path, source, verb.Registry{}, sources); err == nil {
 		f.ID = f.Scenario.ID
 		f.Copy = isCopy(source)
 		return f

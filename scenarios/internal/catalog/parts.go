@@ -1,32 +1,17 @@
 package catalog
 
-import (
-	"slices"
+import "slices"
 
-	"github.com/ister-mq/ister/internal/leaf/xslices"
-)
+// Whole is the shipped scenario that is made of others. Those Parts lead the list, and its MCP tools do their steps.
+const Whole = "broker-scaling"
 
-// Part is an aspect of a shipped scenario that also runs, and is listed, under its own name.
-type Part struct {
-	Name     string // the id of the aspect
-	Scenario string
-}
+// Parts lists the scenarios that Whole includes, in its order.
+func Parts() []string { return []string{"scale-up", "scale-down", "reliable-topic-move"} }
 
-var parts = []Part{
-	{"scale-up", "broker-scaling"},
-	{"scale-down", "broker-scaling"},
-	{"reliable-topic-move", "broker-scaling"},
-}
-
-// Parts lists the parts in the order in which their scenario runs them.
-func Parts() []Part { return slices.Clone(parts) }
-
-// PartNamed finds a part by its name.
-func PartNamed(name string) (Part, bool) {
-	return xslices.Find(parts, func(p Part) bool { return p.Name == name })
-}
-
-// PartsAmong keeps those aspects of a scenario that are parts.
-func PartsAmong(scenario string, aspects []string) []string {
-	return xslices.Filter(aspects, func(aspect string) bool { return slices.Contains(parts, Part{aspect, scenario}) })
+// WholeOf is the shipped scenario that includes this one, or "".
+func WholeOf(name string) string {
+	if slices.Contains(Parts(), name) {
+		return Whole
+	}
+	return ""
 }

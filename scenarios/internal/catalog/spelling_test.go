@@ -12,9 +12,9 @@ import (
 	"github.com/ister-mq/ister/scenarios/internal/verb"
 )
 
-// Users have files in the spelling of earlier releases, and their CI jobs and agents rely on the ids and titles of
-// broker-scaling, which name its JUnit test cases and MCP tools. So both spellings have to parse to the same scenario.
-// Whoever changes broker-scaling on purpose makes the same change in the file in testdata.
+// CI jobs and agents rely on the ids and titles of broker-scaling, which name its JUnit test cases and MCP tools.
+// The file in testdata has all of it in one piece, and in the other spelling of steps. Whoever changes one of its
+// parts on purpose makes the same change there.
 func TestBothSpellingsOfBrokerScalingMeanTheSame(t *testing.T) {
 	t.Parallel()
 	const file = "testdata/broker-scaling-spelled-out.yaml"
@@ -46,7 +46,8 @@ func TestBothSpellingsOfBrokerScalingMeanTheSame(t *testing.T) {
 func meaningOf(s *spec.Scenario) []string {
 	lines := []string{fmt.Sprintf("scenario %s %q %q risk=%s setups=%v deadline=%s brokers=%d short=%t",
 		s.ID, s.Title, s.Description, s.Risk, s.Setups, s.Deadline, s.Brokers, s.Short)}
-	for _, param := range s.Params {
+	byName := func(a, b spec.Field) int { return strings.Compare(a.Name, b.Name) }
+	for _, param := range slices.SortedFunc(slices.Values(s.Params), byName) {
 		lines = append(lines, fmt.Sprintf("param %s %s default=%v", param.Name, param.Type, param.Default))
 	}
 	addSteps := func(stage string, steps []*spec.Step) {

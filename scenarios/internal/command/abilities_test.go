@@ -79,7 +79,7 @@ func TestLintFindsSetupsThatCannot(t *testing.T) {
 	if err := json.Unmarshal([]byte(out), &problems); err != nil || code != 2 || len(problems) != 4 {
 		t.Fatalf("exit %d, %v\n%s", code, err, out)
 	}
-	source, err := catalog.Source("broker-scaling")
+	source, err := catalog.Source("scale-down")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -14,15 +14,8 @@ import (
 
 // Shipped lists the shipped scenarios, without a search of the repository.
 func Shipped() ([]Listed, error) {
-	var all []Listed
-	for _, name := range catalog.Names() {
-		s, err := catalog.Shipped(name)
-		if err != nil {
-			return nil, err
-		}
-		all = append(all, listedOf(s))
-	}
-	return all, nil
+	all, err := knownShipped(catalog.Names())
+	return listedAll(all), err
 }
 
 // OwnDir is the directory in which new scenarios of the repository are saved.
@@ -81,7 +74,7 @@ var (
 // Outside lists the inputs by which a scenario acts beyond its run's own cluster, as written: programs, commands and
 // files, and addresses that are not those of its own brokers. The keys are STEP.INPUT.
 func Outside(name string) (map[string]string, error) {
-	s, _, err := loadAspects(name, nil)
+	s, err := load(name)
 	if err != nil {
 		return nil, err
 	}

@@ -104,7 +104,7 @@ func ofScenario(words func(cmd *cobra.Command, s *spec.Scenario, begun string) [
 		if len(args) == 0 {
 			return nothingMore()
 		}
-		s, _, err := loadAspects(args[0], nil)
+		s, err := load(args[0])
 		if err != nil {
 			return nothingMore()
 		}
@@ -120,7 +120,7 @@ func ofScenario(words func(cmd *cobra.Command, s *spec.Scenario, begun string) [
 func aspectWords(cmd *cobra.Command, s *spec.Scenario, _ string) []cobra.Completion {
 	taken, _ := cmd.Flags().GetStringArray("aspect")
 	var words []cobra.Completion
-	for _, a := range s.Aspects {
+	for _, a := range s.Judged() {
 		if !slices.Contains(taken, a.ID) {
 			words = append(words, cobra.CompletionWithDesc(a.ID, a.Title))
 		}

@@ -27,7 +27,6 @@
 //	layout.go           text within its columns
 //	listing.go          list, show, plan
 //	own.go              the scenarios of the user's repository
-//	parts.go            aspects that run under their own names, such as scale-up
 //	reporting.go        report
 //	doctor.go           doctor
 //	verifying.go        verify

@@ -65,7 +65,7 @@ func TestTheLanguagePageHasWhatTheSchemaHas(t *testing.T) {
 	for section, path := range map[string]string{
 		"The file": "", "The cluster": "properties cluster", "Steps": "$defs use", "Waiting": "$defs until",
 		"Loops": "$defs loop", "Included files": "$defs include", "Checks": "$defs check", "Aspects": "$defs aspect",
-		"Parameters": "$defs param anyOf",
+		"Included scenarios": "$defs included_scenario", "Parameters": "$defs param anyOf",
 	} {
 		var keys []string
 		for key := range at(path + " properties").(map[string]any) {

@@ -118,9 +118,6 @@ func lintSources(args []string) (files []catalog.File, remarks []string, err err
 	}
 	seen := map[string]bool{}
 	for _, arg := range args {
-		if part, isPart := partOf(arg); isPart && len(catalog.Below(arg).Files) == 0 {
-			arg = part.Scenario
-		}
 		named, err := filesOf(arg)
 		if err != nil {
 			return nil, nil, err
@@ -152,7 +149,9 @@ func looseRemarks(found catalog.Found) (remarks []string) {
 
 // filesOf is the scenario that an argument names, or every scenario below a directory.
 func filesOf(arg string) (catalog.Found, error) {
-	if source, err := catalog.Source(arg); err == nil {
+	// A directory of scenarios may be called like a part.
+	isShippedPart := catalog.WholeOf(arg) != "" && isShipped(arg) && len(catalog.Below(arg).Files) == 0
+	if source, err := catalog.Source(arg); err == nil && (isReserved(arg) || isShippedPart) {
 		return catalog.Found{Files: []catalog.File{catalog.Parse("scenarios/"+arg+"/"+spec.File, source)}}, nil
 	}
 	var below catalog.Found

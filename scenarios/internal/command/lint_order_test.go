@@ -1,6 +1,7 @@
 package command
 
 import (
+	"os"
 	"regexp"
 	"slices"
 	"strings"
@@ -14,6 +15,15 @@ import (
 // Each mistake is made in every shipped scenario that has a place for it. Lint has to refuse it, at its line.
 func TestLintRefusesWhatCannotRun(t *testing.T) {
 	t.Parallel()
+	// This file has the spellings that no shipped one uses.
+	spelledOut, err := os.ReadFile("../catalog/testdata/broker-scaling-spelled-out.yaml")
+	if err != nil {
+		t.Fatal(err)
+	}
+	sources := map[string][]byte{"spelled-out": spelledOut}
+	for _, name := range catalog.Names() {
+		sources[name], _ = catalog.Source(name)
+	}
 	for _, mistake := range []struct {
 		name, pattern, with string
 		isElsewhere         bool // The problem is at the step that needs what is gone.
@@ -34,8 +44,7 @@ func TestLintRefusesWhatCannotRun(t *testing.T) {
 		{name: "no cluster", pattern: `use: cluster\.start`, with: "use: cluster.status", isElsewhere: true},
 	} {
 		tried := 0
-		for _, name := range catalog.Names() {
-			shipped, _ := catalog.Source(name)
+		for name, shipped := range sources {
 			pattern, source := regexp.MustCompile(mistake.pattern), string(shipped)
 			at := pattern.FindStringSubmatchIndex(source)
 			if at == nil {

@@ -25,7 +25,7 @@ type Listed struct {
 	Aspects []string `json:"aspects"`
 	// NeedsRoot are the setups on which it needs root.
 	NeedsRoot []string `json:"needs_root,omitempty"`
-	// PartOf is the scenario of which this is one aspect. A run is recorded as a run of that scenario.
+	// PartOf is the shipped scenario that includes this one.
 	PartOf string `json:"part_of,omitempty"`
 	// File is the path of a scenario of the user's repository; a shipped one has none.
 	File string `json:"file,omitempty"`
@@ -208,7 +208,7 @@ func planOf(s *spec.Scenario, aspects []string) []PlannedStep {
 }
 
 func checksOf(s *spec.Scenario) (criteria, guards []ShownCheck) {
-	for _, a := range s.Aspects {
+	for _, a := range s.Judged() {
 		for _, c := range a.Criteria {
 			criteria = append(criteria, ShownCheck{a.ID, c.ID, c.Title, c.Metric.String(), c.Op, c.Value.String()})
 		}
@@ -228,10 +228,11 @@ func (c *common) showCommand() *cobra.Command {
 	return &cobra.Command{
 		Use: "show SCENARIO", Short: "Show a scenario: aspects, parameters, criteria", Args: exactly("SCENARIO"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			s, shown, err := loadShown(args[0])
+			s, err := load(args[0])
 			if err != nil {
 				return err
 			}
+			shown := shownOf(s)
 			noteShadowed(cmd.ErrOrStderr(), args[0])
 			criteria, guards := shown.Criteria, shown.Guards
 			if c.json() {
@@ -240,9 +241,6 @@ func (c *common) showCommand() *cobra.Command {
 			out := cmd.OutOrStdout()
 			fold(out, "", shown.ID+": "+shown.Title, "")
 			_, _ = fmt.Fprintln(out)
-			if shown.PartOf != "" {
-				fold(out, "", "One aspect of "+shown.PartOf+":", "")
-			}
 			fold(out, "", s.Description, "")
 			_, _ = fmt.Fprintln(out)
 			fold(out, "", fmt.Sprintf("%s; setups: %s; %d brokers; at most %s",
@@ -261,10 +259,7 @@ func (c *common) showCommand() *cobra.Command {
 					fold(out, "  ", rowFlags(row), "")
 				}
 			}
-			for _, a := range s.Aspects {
-				if !slices.Contains(shown.Aspects, a.ID) {
-					continue
-				}
+			for _, a := range s.Judged() {
 				_, _ = fmt.Fprintln(out)
 				fold(out, "", "aspect "+a.ID+": "+a.Title, "")
 				if len(a.Needs) > 0 {
@@ -302,7 +297,7 @@ func (c *common) planCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "plan SCENARIO", Short: "Show the steps of a run, with the commands a person would type", Args: exactly("SCENARIO"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			s, aspects, err := loadAspects(args[0], aspects)
+			s, err := load(args[0])
 			if err != nil {
 				return err
 			}

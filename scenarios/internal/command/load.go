@@ -37,7 +37,30 @@ func load(name string) (*spec.Scenario, error) {
 	return f.Scenario, nil
 }
 
-func isShipped(name string) bool { return slices.Contains(catalog.Names(), name) }
+// isShipped reports that a name stands for a shipped scenario.
+func isShipped(name string) bool {
+	if catalog.WholeOf(name) != "" {
+		return !isOwnName(name, catalog.Own())
+	}
+	return isReserved(name)
+}
+
+// isReserved reports an id that stands for a shipped scenario even if the repository has one with it. The parts of
+// broker-scaling are not reserved: their names are common, and they are there to be copied.
+func isReserved(id string) bool {
+	return slices.Contains(catalog.Names(), id) && catalog.WholeOf(id) == ""
+}
+
+// isOwnName reports whether a name is the id, the directory or the file of a user's scenario.
+func isOwnName(name string, own catalog.Found) bool {
+	if _, err := os.Stat(filepath.Join(name, spec.File)); err == nil {
+		return true
+	}
+	if _, err := os.Stat(name); err == nil && catalog.Read(name).Scenario != nil {
+		return true
+	}
+	return len(own.Named(name)) > 0
+}
 
 // locate is the path that a name stands for. The id of a scenario comes before a file or directory that happens to
 // have that name, unless that is a scenario's directory.
@@ -70,9 +93,6 @@ func noScenario(name string, err error, own catalog.Found) error {
 		return &usageError{fmt.Errorf("read scenario: %w", err), ""}
 	}
 	names := catalog.Names()
-	for _, part := range catalog.Parts() {
-		names = append(names, part.Name)
-	}
 	for _, f := range own.Files {
 		names = append(names, f.ID)
 	}
@@ -89,7 +109,7 @@ func sameID(files []catalog.File) string {
 
 // clashOf says why the id of a file of the repository does not stand for it, and is "" when it does.
 func clashOf(own catalog.Found, f catalog.File) string {
-	if isShipped(f.ID) && !f.Copy {
+	if isReserved(f.ID) && !f.Copy {
 		return fmt.Sprintf("the name %s stands for the shipped scenario, not for %s: give that another id, or name it by its path",
 			f.ID, spec.Named(f.Path))
 	}
@@ -101,7 +121,7 @@ func clashOf(own catalog.Found, f catalog.File) string {
 
 // noteShadowed tells a user who names a shipped scenario that the repository has one of that id too.
 func noteShadowed(errOut io.Writer, name string) {
-	if !isShipped(name) {
+	if !isReserved(name) {
 		return
 	}
 	own := catalog.Own()

@@ -99,7 +99,7 @@ func (c *common) matrix(all []known) ([]matrixCell, error) {
 				TimeoutMinutes: len(s.Rows(nil))*int(s.Deadline.Minutes()) + matrixSlackMinutes,
 				Command:        fmt.Sprintf("scenario run %s --setup %s", shellword.Quote(k.argument()), setup), File: k.File,
 			}
-			if len(aspects) < len(s.Aspects) {
+			if len(aspects) < len(s.Judged()) {
 				cell.Aspects = aspects
 				cell.Command += " --aspect " + strings.Join(aspects, " --aspect ")
 			}

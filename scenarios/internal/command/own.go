@@ -9,6 +9,7 @@ import (
 
 	"github.com/ister-mq/ister/internal/leaf/invocation"
 	"github.com/ister-mq/ister/internal/leaf/plural"
+	"github.com/ister-mq/ister/internal/leaf/xslices"
 	"github.com/ister-mq/ister/scenarios/internal/catalog"
 	"github.com/ister-mq/ister/scenarios/internal/spec"
 )
@@ -41,18 +42,14 @@ func (k known) argument() string {
 	return "./" + k.File
 }
 
-// allKnown lists the shipped scenarios and their parts unless onlyOwn, and then those of the repository. gaps say
-// where it has not looked.
+// allKnown lists the shipped scenarios unless onlyOwn, and then those of the repository. gaps say where it has not
+// looked.
 func allKnown(onlyOwn bool) (all []known, gaps []string, err error) {
 	own := catalog.Own()
 	if !onlyOwn {
-		for _, name := range catalog.Names() {
-			s, err := catalog.Shipped(name)
-			if err != nil {
-				return nil, nil, err
-			}
-			all = append(all, known{listedOf(s), s})
-			all = append(knownParts(s, own), all...) // They lead the list.
+		parts := xslices.Filter(catalog.Parts(), func(name string) bool { return !isOwnName(name, own) })
+		if all, err = knownShipped(slices.Concat(parts, xslices.Filter(catalog.Names(), isReserved))); err != nil {
+			return nil, nil, err
 		}
 	}
 	for _, f := range own.Files {
@@ -65,6 +62,21 @@ func allKnown(onlyOwn bool) (all []known, gaps []string, err error) {
 		all = append(all, known{l, f.Scenario})
 	}
 	return all, own.Gaps, nil
+}
+
+// knownShipped describes shipped scenarios.
+func knownShipped(names []string) ([]known, error) {
+	var all []known
+	for _, name := range names {
+		s, err := catalog.Shipped(name)
+		if err != nil {
+			return nil, err
+		}
+		l := listedOf(s)
+		l.PartOf = catalog.WholeOf(name)
+		all = append(all, known{l, s})
+	}
+	return all, nil
 }
 
 // Lint checks the scenarios that names stand for, as the command does, and returns their files.
@@ -103,7 +115,7 @@ func OwnPath(id string) (string, error) {
 	if _, err := Scaffold(id); err != nil {
 		return "", err
 	}
-	if isShipped(id) {
+	if isReserved(id) {
 		taken := fmt.Errorf("%s is shipped: its name would stand for that one", id)
 		return "", &usageError{taken, "choose another name"}
 	}

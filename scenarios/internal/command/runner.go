@@ -19,13 +19,16 @@ func listedAll(all []known) []Listed {
 
 // Show describes a scenario.
 func Show(name string) (*Shown, error) {
-	_, shown, err := loadShown(name)
-	return shown, err
+	s, err := load(name)
+	if err != nil {
+		return nil, err
+	}
+	return shownOf(s), nil
 }
 
 // Plan lists the steps of a run.
 func Plan(name string, aspects []string) ([]PlannedStep, error) {
-	s, aspects, err := loadAspects(name, aspects)
+	s, err := load(name)
 	if err != nil {
 		return nil, err
 	}

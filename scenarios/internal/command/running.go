@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/ister-mq/ister/internal/runfile"
+	"github.com/ister-mq/ister/scenarios/internal/catalog"
 	"github.com/ister-mq/ister/scenarios/internal/run"
 	"github.com/ister-mq/ister/scenarios/internal/spec"
 )
@@ -209,9 +210,6 @@ func (f *runFlags) checkWords() error {
 func (c *common) runOptions(
 	cmd *cobra.Command, name string, f *runFlags,
 ) (options run.Options, rows []map[string]string, err error) {
-	if name, f.aspects, err = expandPart(name, f.aspects); err != nil {
-		return options, nil, err
-	}
 	s, err := load(name)
 	if err != nil {
 		return options, nil, err
@@ -236,8 +234,10 @@ func (c *common) runOptions(
 	if secured := []string{"process", "netns", "container"}; (f.secure || s.TLS) && !slices.Contains(secured, setup.Name()) {
 		return options, nil, &usageError{fmt.Errorf("TLS does not go with --setup %s", setup.Name()), "these do: " + strings.Join(secured, ", ")}
 	}
-	named := ""
-	if !isShipped(name) {
+	var named, partOf string
+	if isShipped(name) {
+		partOf = catalog.WholeOf(name)
+	} else {
 		file := s.File
 		if filepath.Join(name, spec.File) == filepath.FromSlash(file) {
 			file = name // the directory, as it was typed
@@ -247,7 +247,7 @@ func (c *common) runOptions(
 		}
 	}
 	return run.Options{
-		Scenario: s, Named: named, Aspects: f.aspects, Seed: f.seed, Setup: setup, Secure: f.secure,
+		Scenario: s, Named: named, PartOf: partOf, Aspects: f.aspects, Seed: f.seed, Setup: setup, Secure: f.secure,
 		Binary: f.binary, UpgradeBinary: f.upgrade, RunsDir: c.runsDir, RunID: f.runID, Reports: f.reports,
 		Keep: run.Keep(f.keep), Deadline: f.timeout, Pause: run.Pause(f.pause), PauseMax: f.pauseMax,
 		From: f.from, Until: f.until,

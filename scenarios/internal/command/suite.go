@@ -101,7 +101,7 @@ func (s *suiteRunner) runCell(ctx context.Context, cell *runfile.Cell, options r
 	options.Begun = func(id, _ string) { s.suite.RunBegun(cell, id) }
 	return s.flags.repeated(ctx, options, func(r *runfile.Run, counts bool) error {
 		if counts {
-			s.suite.RunEnded(cell, r, catalog.PartsAmong(r.Scenario, r.Aspects))
+			s.suite.RunEnded(cell, r, partsOf(r))
 		}
 		if s.isTable {
 			return s.printResult(s.cmd, s.show, r)
@@ -181,4 +181,12 @@ func (c *common) cleanSuites(ctx context.Context, purge bool, say func(string)) 
 		}
 	}
 	return hasLive, err
+}
+
+// partsOf lists the aspects of a run that get a row with their figures on the suite's page.
+func partsOf(r *runfile.Run) []string {
+	if cmp.Or(r.PartOf, r.Scenario) != catalog.Whole {
+		return nil
+	}
+	return r.Aspects
 }

@@ -53,9 +53,8 @@ func isDirOfScenarios(name string) bool {
 	if info, err := os.Stat(name); err != nil || !info.IsDir() {
 		return false
 	}
-	_, isPart := partOf(name)
 	located, _ := locate(name)
-	if isShipped(name) || isPart {
+	if isShipped(name) {
 		return false
 	}
 	return located == name || located == filepath.Join(name, spec.File) && hasOtherScenarios(name)
@@ -201,7 +200,7 @@ func loadTargets(targets []target) error {
 	for i := range targets {
 		t := &targets[i]
 		t.label = t.name
-		t.scenario, _, t.broken = loadAspects(t.name, t.aspects)
+		t.scenario, t.broken = load(t.name)
 		if _, isOfFile := errors.AsType[spec.Problems](t.broken); isOfFile {
 			t.setup = cmp.Or(t.setup, spec.Setups[0])
 			continue
@@ -209,13 +208,13 @@ func loadTargets(targets []target) error {
 			return t.broken
 		}
 		t.setup = cmp.Or(t.setup, t.scenario.Setups[0])
-		if _, isPart := partOf(t.name); !isPart && !isShipped(t.name) {
+		if !isShipped(t.name) {
 			source, err := filepath.Abs(t.scenario.File)
 			if err != nil {
 				return environment(err)
 			}
 			label := t.scenario.ID
-			if _, isPart := partOf(label); isPart || isShipped(label) || isTaken[label] {
+			if isShipped(label) || isTaken[label] {
 				label = t.scenario.File
 			}
 			labels[source] = cmp.Or(labels[source], label)

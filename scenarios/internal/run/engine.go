@@ -38,6 +38,7 @@ const (
 type Options struct {
 	Scenario *spec.Scenario
 	Named    string   // by which the scenario is found again; "": its id
+	PartOf   string   // the shipped scenario that includes this shipped one
 	Aspects  []string // none: all
 	Params   map[string]string
 	Seed     int64
@@ -219,7 +220,8 @@ func begin(options Options) (*engine, func(), error) {
 	e.values = spec.Values{"params": params, "run": map[string]any{"id": id, "seed": options.Seed}}
 	e.record = &runfile.Run{
 		SchemaVersion: runfile.SchemaVersion, ID: id, Scenario: options.Scenario.ID, Title: titleOfRun(options), Aspects: judgedAspects(options),
-		Setup: options.Setup.Name(), Verdict: runfile.Running, Seed: options.Seed, Params: texts(params), StartedAt: now.UTC(), Directory: dir,
+		PartOf: options.PartOf,
+		Setup:  options.Setup.Name(), Verdict: runfile.Running, Seed: options.Seed, Params: texts(params), StartedAt: now.UTC(), Directory: dir,
 		Versions: versions(), Runner: runfile.Process{PID: os.Getpid(), Started: process.StartTime(os.Getpid())}, Criteria: []runfile.Check{}, Guards: []runfile.Check{}, Steps: []runfile.Step{},
 	}
 	e.record.Repro = e.secrets.Shell(repro(options))
@@ -257,7 +259,7 @@ func titleOfRun(o Options) string {
 			titles = append(titles, cmp.Or(stage.Aspect.Title, stage.Aspect.ID))
 		}
 	}
-	if len(titles) == len(o.Scenario.Aspects) {
+	if len(titles) == len(o.Scenario.Judged()) {
 		return o.Scenario.Title
 	}
 	return strings.Join(titles, ". ")

@@ -1,11 +1,13 @@
 package skills
 
 import (
+	"cmp"
 	"fmt"
 	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/ister-mq/ister/scenarios/internal/catalog"
 	"github.com/ister-mq/ister/scenarios/internal/spec"
 	"github.com/ister-mq/ister/scenarios/internal/verb"
 )
@@ -58,9 +60,9 @@ func summary(s skill) string {
 // toolNameMax bounds the name of a step's MCP tool, in bytes.
 const toolNameMax = 48
 
-// stepTool is the name of a step's MCP tool.
+// stepTool is the name of a step's MCP tool. A part has the tools of its whole.
 func stepTool(scenario, step string) string {
-	return strings.ReplaceAll(scenario, "-", "_") + "_" + step
+	return strings.ReplaceAll(cmp.Or(catalog.WholeOf(scenario), scenario), "-", "_") + "_" + step
 }
 
 // findBlock returns the lines after the begin marker and of the end marker,
@@ -163,7 +165,7 @@ func criteriaBlock(s *spec.Scenario) []string {
 		return nil
 	}
 	var guards []string
-	for _, a := range s.Aspects {
+	for _, a := range s.Judged() {
 		for _, c := range a.Criteria {
 			title, want := Cell(c.Title), c.Op+" "+rendered(s, c.Value)
 			if r := find(func(r *row) bool { return r.titles == title && r.want == want }); r != nil {
@@ -309,7 +311,7 @@ func expectations(s *spec.Scenario, step *spec.Step) []string {
 		add(fmt.Sprintf("%s %s %s", u.Path, u.Op, rendered(s, u.Value)), " within "+u.Within.String())
 	}
 	root := regexp.MustCompile(`\b` + step.ID + `\.`)
-	for _, a := range s.Aspects {
+	for _, a := range s.Judged() {
 		for _, c := range append(append([]*spec.Check{}, a.Guards...), a.Criteria...) {
 			if root.MatchString(c.Metric.String()) || slices.Contains(step.Checks, c) {
 				add(fmt.Sprintf("%s %s %s", root.ReplaceAllString(c.Metric.String(), ""), c.Op, rendered(s, c.Value)), "")

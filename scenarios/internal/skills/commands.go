@@ -199,8 +199,7 @@ func (tree *Tree) checkTree(root *cobra.Command, words []string, groupsToo bool)
 // hasScenario reports that a scenario of this id is shipped, or in the tree.
 func (tree *Tree) hasScenario(id string) bool {
 	own := func(s skill) bool { return s.scenario != nil && s.scenario.ID == id }
-	_, isPart := catalog.PartNamed(id)
-	return isPart || slices.Contains(catalog.Names(), id) || slices.ContainsFunc(tree.skills, own)
+	return slices.Contains(catalog.Names(), id) || slices.ContainsFunc(tree.skills, own)
 }
 
 func lookupFlag(cmd *cobra.Command, word, name string) *pflag.Flag {

@@ -14,7 +14,7 @@ type StepTool struct {
 	Name     string // <scenario>_<step>
 	Scenario string
 	Stage    string   // setup, or an aspect
-	Parts    []string // the aspects with a name of their own whose runs have this step
+	Parts    []string // the scenarios that this one includes and whose runs have this step
 	Step     string
 	Title    string
 	Use      string // the verb
@@ -34,6 +34,9 @@ type StepTool struct {
 func StepTools() ([]StepTool, error) {
 	var tools []StepTool
 	for _, name := range catalog.Names() {
+		if catalog.WholeOf(name) != "" {
+			continue // The tools of its whole do its steps.
+		}
 		s, err := catalog.Shipped(name)
 		if err != nil {
 			return nil, err
@@ -58,9 +61,9 @@ func stepToolOf(s *spec.Scenario, stage string, step *spec.Step) StepTool {
 		Inputs: map[string]string{}, Otherwise: step.Otherwise,
 		Outputs: spec.Type{Kind: spec.KindObject, Fields: v.Outputs.Fields}.JSONSchema(),
 	}
-	for _, part := range catalog.PartsAmong(s.ID, s.AspectIDs()) {
+	for _, part := range catalog.Parts() {
 		isIts := func(needed spec.Stage) bool { return needed.Aspect.ID == stage }
-		if stage == "setup" || slices.ContainsFunc(s.Stages([]string{part}), isIts) {
+		if s.ID == catalog.Whole && (stage == "setup" || slices.ContainsFunc(s.Stages([]string{part}), isIts)) {
 			t.Parts = append(t.Parts, part)
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/ister-mq/ister/internal/leaf/userinput"
+	"github.com/ister-mq/ister/scenarios/internal/catalog"
 	"github.com/ister-mq/ister/scenarios/internal/spec"
 	"github.com/ister-mq/ister/scenarios/internal/verb"
 )
@@ -163,8 +164,10 @@ func readSkill(files fs.FS, name string) (skill, spec.Problems, error) {
 	if err != nil {
 		return s, nil, err
 	}
-	s.scenario, err = spec.ParseIncluding(path.Join(path.Dir(name), spec.File), source, verb.Registry{},
-		func(included string) ([]byte, error) { return fs.ReadFile(files, included) })
+	s.scenario, err = spec.ParseIncluding(path.Join(path.Dir(name), spec.File), source, verb.Registry{}, spec.Sources{
+		File:    func(included string) ([]byte, error) { return fs.ReadFile(files, included) },
+		Shipped: catalog.Source,
+	})
 	var problems spec.Problems
 	if err != nil && !errors.As(err, &problems) {
 		return s, nil, err

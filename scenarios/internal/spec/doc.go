@@ -29,6 +29,7 @@
 //	outcome.go     the outputs that say whether a step did what its verb's name says
 //	params.go      parameters, and the table of their values
 //	parse.go       a file to a Scenario and its aspects
+//	parts.go       scenarios that are made of other scenarios
 //	problem.go     mistakes and suggestions
 //	scenario.go    Scenario, Aspect, Step, Check; stages and parameters
 //	schema.go      the JSON Schema of the format

@@ -22,7 +22,7 @@ const (
 // include reads the steps of another file. They see the steps before them, and have parameters of their own.
 func (r *reader) include(node *yaml.Node, scope *stepScope) []*Step {
 	m := r.members(node, "include", includeKeys...)
-	file, source := r.open(m["include"], scope)
+	file, source := r.open(m["include"], scope.including)
 	if source == nil {
 		return nil
 	}
@@ -58,11 +58,12 @@ func (r *reader) include(node *yaml.Node, scope *stepScope) []*Step {
 	return steps
 }
 
-// open reads the file that an include names. The source is nil after a problem.
-func (r *reader) open(node *yaml.Node, scope *stepScope) (file string, source []byte) {
+// open reads the file that an include names. including has the included files that lead here. The source is nil after a
+// problem.
+func (r *reader) open(node *yaml.Node, including []string) (file string, source []byte) {
 	name := r.text(node)
 	file = path.Join(path.Dir(filepath.ToSlash(r.file)), name)
-	chain := append([]string{path.Clean(filepath.ToSlash(r.top))}, scope.including...)
+	chain := append([]string{path.Clean(filepath.ToSlash(r.top))}, including...)
 	refuse := func(message, hint string) (string, []byte) {
 		r.problem(node, RuleInclude, message, hint)
 		return "", nil
@@ -75,10 +76,10 @@ func (r *reader) open(node *yaml.Node, scope *stepScope) (file string, source []
 		return refuse(name+" includes itself: "+strings.Join(append(chain[slices.Index(chain, file):], file), ", "), "")
 	case r.includes > includesMax || len(r.steps) > stepsMax:
 		return refuse(fmt.Sprintf("more than %d includes or %d steps", includesMax, stepsMax), "use a loop")
-	case r.read == nil:
+	case r.sources.File == nil:
 		return refuse("this scenario is no file, so it can include none", "write the steps here")
 	}
-	source, err := r.read(file)
+	source, err := r.sources.File(file)
 	if errors.Is(err, fs.ErrNotExist) {
 		return refuse("there is no file "+Named(file), "the path leads from the directory of this file")
 	} else if err != nil {

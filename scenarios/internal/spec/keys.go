@@ -12,6 +12,8 @@ var (
 	clusterKeys = []string{"brokers", "racks", "settings", "tls", "links", "disk"}
 	paramKeys   = []string{"type!", "default!", "min", "max", "enum", "doc"}
 	aspectKeys  = []string{"id!", "title", "description", "needs", "steps!", "guards", "criteria"}
+	// An entry of `aspects` may name another scenario instead.
+	includedScenarioKeys = []string{"include!", "judged"}
 	// A step has `use`, or the name of its verb as a key.
 	stepKeys = []string{
 		"id", "title", "use", "with", "for", "while", "meanwhile", "expect", "refused", "until", "when", "feature",

@@ -16,6 +16,9 @@ import (
 // File is the name of a scenario's file in its directory.
 const File = "scenario.yaml"
 
+// ShippedDir holds the shipped scenarios, both in the source tree and among the embedded files.
+const ShippedDir = "scenarios"
+
 // SourceBytesMax bounds a scenario file: a larger one is not parsed.
 const SourceBytesMax = userinput.FileBytesMax
 
@@ -30,16 +33,21 @@ var (
 // Parse reads one scenario file that includes no other. The error is Problems: every mistake with its place. file
 // names it in those, and gives its id if it has none.
 func Parse(file string, source []byte, verbs Verbs) (*Scenario, error) {
-	return ParseIncluding(file, source, verbs, nil)
+	return ParseIncluding(file, source, verbs, Sources{})
 }
 
-// ParseIncluding is Parse for a file that may include others. read gets their paths, with slashes, joined to the
-// directory of file.
-func ParseIncluding(
-	file string, source []byte, verbs Verbs, read func(path string) ([]byte, error),
-) (*Scenario, error) {
+// Sources reads what a scenario includes.
+type Sources struct {
+	// File gets a path with slashes, joined to the directory of the file that names it.
+	File func(path string) ([]byte, error)
+	// Shipped gets the name of a shipped scenario.
+	Shipped func(name string) ([]byte, error)
+}
+
+// ParseIncluding is Parse for a file that may include others.
+func ParseIncluding(file string, source []byte, verbs Verbs, sources Sources) (*Scenario, error) {
 	r := &reader{
-		file: file, top: file, verbs: verbs, read: read,
+		file: file, top: file, verbs: verbs, sources: sources,
 		steps: map[string]*Step{}, homes: map[string]string{}, included: map[string][]byte{},
 		relatives: map[string]string{},
 	}
@@ -74,7 +82,7 @@ type reader struct {
 	homes   map[string]string // the part of the file that each is in
 	written map[string]bool   // the ids that the file gives to steps, which no other step may take
 
-	read      func(path string) ([]byte, error) // nil: there are no other files
+	sources   Sources
 	included  map[string][]byte
 	relatives map[string]string // the key in included of each included file
 	includes  int
@@ -83,22 +91,25 @@ type reader struct {
 func (r *reader) scenario(root *yaml.Node) *Scenario {
 	m := r.members(root, "scenario", scenarioKeys...)
 	s := r.heading(m)
-	s.Params = r.paramList(m["params"], paramKeys)
+	all := &assembly{}
+	r.assemble(all, m, true, nil)
+	s.Params = r.sharedParams(all)
 	r.table(m["table"], s)
 	r.params = Type{Kind: KindObject, Fields: s.Params}
 	base := &stepScope{reader: r, visible: map[string]*Step{}, declared: map[string]bool{}, home: "setup"}
-	r.cluster(m["cluster"], s, base)
+	cluster := r.setting(all, "the cluster", func(keys map[string]*yaml.Node) *yaml.Node { return keys["cluster"] })
+	r.in(cluster.file, func() { r.cluster(cluster.Node, s, base) })
 
 	s.Short = m["steps"] != nil || m["topics"] != nil || m["load"] != nil
 	if s.Short {
 		s.Setup = r.start(root, m, base)
 	}
-	s.Setup = append(s.Setup, r.stepList(m["setup"], base)...)
-	r.aspects(root, m, s, base)
-	s.OnFailure = r.stepList(m["on_failure"], base.aftermath("on_failure"))
-	s.Always = r.stepList(m["always"], base.aftermath("always"))
+	s.Setup = append(s.Setup, r.sharedSteps(all, "setup", base)...)
+	r.aspects(root, m, all.aspects, s, base)
+	s.OnFailure = r.sharedSteps(all, "on_failure", base.aftermath("on_failure"))
+	s.Always = r.sharedSteps(all, "always", base.aftermath("always"))
 	if s.Short {
-		r.complete(root, s, m["on_failure"] == nil, base)
+		r.complete(root, s, m["on_failure"] == nil && len(s.OnFailure) == 0, base)
 	}
 	s.provide()
 	s.Risk = cmp.Or(s.Risk, riskOf(s.outerSteps()))
@@ -156,7 +167,9 @@ func IDOfFile(file string) string {
 }
 
 // aspects reads `aspects`, or makes the one aspect of `steps`.
-func (r *reader) aspects(root *yaml.Node, m map[string]*yaml.Node, s *Scenario, base *stepScope) {
+func (r *reader) aspects(
+	root *yaml.Node, m map[string]*yaml.Node, listed []listedAspect, s *Scenario, base *stepScope,
+) {
 	switch {
 	case m["aspects"] == nil && m["steps"] == nil:
 		r.problem(root, RuleMissing, `scenario: key "steps" is missing`, "or aspects, for parts that can run alone")
@@ -170,29 +183,34 @@ func (r *reader) aspects(root *yaml.Node, m map[string]*yaml.Node, s *Scenario, 
 				r.problem(m[key], RuleValue, key+" does not go with aspects", "move it into an aspect")
 			}
 		}
-		for _, node := range r.words(m["aspects"]) {
-			if a := r.aspect(node, s, base); a != nil {
-				s.Aspects = append(s.Aspects, a)
-			}
+		for _, entry := range listed {
+			r.in(entry.file, func() {
+				if a := r.aspect(entry, s, base); a != nil {
+					s.Aspects = append(s.Aspects, a)
+				}
+			})
 		}
-		if len(s.Aspects) == 0 {
+		isIncludeBroken := slices.ContainsFunc(r.problems, func(p Problem) bool { return p.Rule == RuleInclude })
+		if len(s.Judged()) == 0 && !isIncludeBroken {
 			r.problem(m["aspects"], RuleVacuous, "a scenario needs at least one aspect", "")
 		}
 	}
-	if len(s.Aspects) > 0 {
-		first := s.Aspects[0]
-		first.Criteria = append(checksAt(s.Setup, false), first.Criteria...)
+	if judged := s.Judged(); len(judged) > 0 {
+		judged[0].Criteria = append(checksAt(s.Setup, false), judged[0].Criteria...)
 	}
 }
 
-func (r *reader) aspect(node *yaml.Node, s *Scenario, base *stepScope) *Aspect {
-	m := r.members(node, "aspect", aspectKeys...)
-	a := &Aspect{ID: r.text(m["id"]), Title: r.text(m["title"]), Description: r.text(m["description"])}
+func (r *reader) aspect(entry listedAspect, s *Scenario, base *stepScope) *Aspect {
+	m := r.members(entry.Node, "aspect", aspectKeys...)
+	a := &Aspect{
+		ID: r.text(m["id"]), Title: r.text(m["title"]), Description: r.text(m["description"]),
+		IsOnlyNeeded: !entry.isJudged,
+	}
 	if a.ID == "" {
 		return nil
 	}
 	if m["title"] == nil {
-		a.Title = a.ID
+		a.Title = cmp.Or(entry.title, a.ID)
 	}
 	if !scenarioID.MatchString(a.ID) {
 		r.problem(m["id"], RuleName, fmt.Sprintf("aspect id %q must be lower-case words joined by single hyphens", a.ID), "")
@@ -205,7 +223,7 @@ func (r *reader) aspect(node *yaml.Node, s *Scenario, base *stepScope) *Aspect {
 		id := r.text(need)
 		_, ok := s.Aspect(id)
 		if !ok {
-			r.problem(need, RuleReference, fmt.Sprintf("needs: no earlier aspect %s", id), Suggest(id, s.AspectIDs()))
+			r.problem(need, RuleReference, fmt.Sprintf("needs: no earlier aspect %s", id), Suggest(id, aspectIDs(s.Aspects)))
 			continue
 		}
 		a.Needs = append(a.Needs, id)

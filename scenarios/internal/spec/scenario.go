@@ -94,6 +94,8 @@ type Aspect struct {
 	Needs            []string
 	Steps            []*Step
 	Guards, Criteria []*Check
+	// IsOnlyNeeded says that it was included with `judged: false`: it runs only as the need of another.
+	IsOnlyNeeded bool
 }
 
 // Step is one use of a verb, or a loop. A `while` block and an included file are no steps: their steps stand in
@@ -214,9 +216,16 @@ func (s *Scenario) Aspect(id string) (*Aspect, bool) {
 	return xslices.Find(s.Aspects, func(a *Aspect) bool { return a.ID == id })
 }
 
-// AspectIDs lists the aspects in order.
-func (s *Scenario) AspectIDs() []string {
-	return xslices.Map(s.Aspects, func(a *Aspect) string { return a.ID })
+// Judged lists the aspects that a run judges if none is chosen, in order.
+func (s *Scenario) Judged() []*Aspect {
+	return xslices.Filter(s.Aspects, func(a *Aspect) bool { return !a.IsOnlyNeeded })
+}
+
+// AspectIDs lists the ids of the Judged aspects.
+func (s *Scenario) AspectIDs() []string { return aspectIDs(s.Judged()) }
+
+func aspectIDs(aspects []*Aspect) []string {
+	return xslices.Map(aspects, func(a *Aspect) string { return a.ID })
 }
 
 // Stage is one aspect in the order of a run.

@@ -50,13 +50,14 @@ func Schema(verbs Verbs) ([]byte, error) {
 		"params": object{"type": "object", "propertyNames": object{"pattern": stepID.String()}, "additionalProperties": definition("param"), "description": "what a run may set with --param"},
 		"table": object{"type": "array", "minItems": 1, "description": "rows of parameters: one run for each",
 			"items": object{"type": "object", "additionalProperties": text("the value in this run")}},
-		"topics":     topicsSchema(verbs),
-		"load":       loadSchema(verbs),
-		"steps":      list("step", 0, "what is done, in order, on a cluster with topics and a load that start by themselves"),
-		"guards":     list("check", 0, "unmet: the run proves nothing and is inconclusive"),
-		"criteria":   list("check", 1, "unmet: the run fails"),
-		"setup":      list("step", 0, "steps before the first aspect"),
-		"aspects":    list("aspect", 1, "parts that can be run and judged alone"),
+		"topics":   topicsSchema(verbs),
+		"load":     loadSchema(verbs),
+		"steps":    list("step", 0, "what is done, in order, on a cluster with topics and a load that start by themselves"),
+		"guards":   list("check", 0, "unmet: the run proves nothing and is inconclusive"),
+		"criteria": list("check", 1, "unmet: the run fails"),
+		"setup":    list("step", 0, "steps before the first aspect"),
+		"aspects": object{"type": "array", "minItems": 1, "description": "parts that can be run and judged alone",
+			"items": object{"anyOf": []object{definition("aspect"), definition("included_scenario")}}},
 		"on_failure": list("step", 0, "steps after a failure, while the cluster is still there"),
 		"always":     list("step", 0, "steps at the end of every run, however it ended"),
 	})
@@ -64,6 +65,7 @@ func Schema(verbs Verbs) ([]byte, error) {
 	root["oneOf"] = []object{requiring("steps"), requiring("aspects")}
 	defs := stepDefinitions(names, verbs)
 	defs["param"], defs["aspect"] = paramSchema(), aspectSchema()
+	defs["included_scenario"] = includedScenarioSchema()
 	defs["until"], defs["check"] = untilSchema(), checkSchema()
 	root["$defs"] = defs
 	var out bytes.Buffer
@@ -161,6 +163,14 @@ func aspectSchema() object {
 		"needs": object{"type": "array", "items": object{"type": "string"}, "description": "earlier aspects whose steps run before"},
 		"steps": list("step", 0, "what is done, in order"), "guards": list("check", 0, "unmet: the run proves nothing and is inconclusive"),
 		"criteria": list("check", 1, "unmet: the run fails"),
+	})
+}
+
+func includedScenarioSchema() object {
+	return mapping(includedScenarioKeys, object{
+		"include": named(scenarioID.String()+`|\.ya?ml$`, "a shipped scenario by its name, or a file by its path"),
+		"judged": object{"enum": []any{true, false, "true", "false"}, "default": true,
+			"description": "false: its aspects run only where another needs them"},
 	})
 }
 

@@ -156,7 +156,7 @@ aspects:
         metric: balance_down.cv
         op: "<"
         # Topics that do not divide by 3 cannot be spread evenly: the remainder widens the bound.
-        value: "${params.cv_max + 1.0 * (params.topics - params.topics / 3 * 3) / params.topics}"
+        value: "${params.cv_max + float(params.topics % 3) / params.topics}"
         detail: "leaders: ${balance_down.vector}; own topics: ${balance_down.own_vector}"
       - {id: replicas, title: partitions not fully replicated, metric: topics_down.under_replicated, op: "==", value: 0, timed: true}
       - {id: refuses, title: the removed broker serves again, feature: tombstones, metric: returned.serves, op: "==", value: false, detail: "exit code ${returned.exit_code}: ${returned.says}"}

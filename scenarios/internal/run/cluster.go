@@ -46,7 +46,7 @@ func (e *engine) blameExits(ctx context.Context) {
 
 // unaskedExits describes the ends of brokers that no step explains, and notes those that a user's command may.
 func (e *engine) unaskedExits(ctx context.Context) (unasked []string) {
-	for _, x := range e.env.Exits(ctx) {
+	for _, x := range e.env.Processes.Exits(ctx) {
 		if x.Command == "" {
 			unasked = append(unasked, short(x.String()))
 		} else {
@@ -73,7 +73,7 @@ func (e *engine) findForks(ctx context.Context) {
 	if e.isLeftImpaired() {
 		within = impairedWithin
 	}
-	switch forks := e.env.Forks(ctx, within); {
+	switch forks := e.env.Changes.Forks(ctx, within); {
 	case len(forks.Found) > 0:
 		detail := strings.Join(xslices.Map(forks.Found, short), "; ")
 		e.violate(aboutAgreement, "brokers whose metadata forked", len(forks.Found), detail)
@@ -86,8 +86,13 @@ func (e *engine) findForks(ctx context.Context) {
 	}
 }
 
-// noteChange notes a step that may have left the cluster with work to do. The caller holds mu.
-func (e *engine) noteChange(s *spec.Step, with, out map[string]any) {
+// noteChange notes a step that has disturbed the cluster, or may have left it with work to do. The caller holds mu.
+func (e *engine) noteChange(seen *observed) {
+	if !seen.isDone {
+		return
+	}
+	s, with, out := seen.Step, seen.with, seen.out
+	e.hasDisturbed = e.hasDisturbed || isDisturbance(s)
 	v, _ := verb.Lookup(s.Use)
 	isRequest := slices.Contains(v.Needs, setups.AbilityAdmin) || slices.Contains(v.Needs, setups.AbilityScale)
 	isFault := s.Verb.Undo != "" || s.Undoes != nil || isRestart(s.Use)
@@ -108,7 +113,7 @@ func (e *engine) awaitChanges(ctx context.Context) {
 	if !e.hasChanged || !e.env.HasStarted() {
 		return
 	}
-	changes := e.env.AwaitChanges(ctx, 0)
+	changes := e.env.Changes.AwaitChanges(ctx, 0)
 	// That a condition has seen a change begin is no reason to leave it untested.
 	isHopeless := changes.IsHidden || !changes.IsMoving && (e.isLeftImpaired() || e.expectsState(stuckState))
 	switch {
@@ -116,7 +121,7 @@ func (e *engine) awaitChanges(ctx context.Context) {
 		changes.Left = e.unfinished
 	case changes.Left != "" && !isHopeless && !e.hasGivenUp:
 		e.reopenWorkloads() // An earlier read has not seen what the rest of a change loses.
-		changes = e.env.AwaitChanges(ctx, min(changesMax, e.deadline()))
+		changes = e.env.Changes.AwaitChanges(ctx, min(changesMax, e.deadline()))
 	}
 	if changes.Earlier != "" {
 		e.note(runfile.About{Kind: runfile.KindChange, Subject: "a change that began before the run"}, short(changes.Earlier))
@@ -140,7 +145,7 @@ func expectOperation(state string) string {
 
 // findAbandoned finds a change that has ended without being done.
 func (e *engine) findAbandoned(ctx context.Context) {
-	abandoned, err := e.env.Abandoned(ctx)
+	abandoned, err := e.env.Changes.Abandoned(ctx)
 	if err != nil {
 		e.unprove(aboutChanges, short("how they have ended cannot be read: "+err.Error()), "a cluster that answers")
 		return

@@ -31,11 +31,16 @@ type trial struct {
 	met  verdict.Contact
 }
 
-func (e *engine) beginTrial(s *spec.Step, aim verb.Aim) {
+// beginTrial needs the inputs before their roles are resolved, since a role says what the file aims at.
+func (e *engine) beginTrial(_ context.Context, s *observed) {
+	v, _ := verb.Lookup(s.Use)
+	s.aim = v.AimOf(e.env.ClusterEnv, s.with)
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	e.trials[e.recordID(s.ID)] = &trial{step: s, aim: aim, isAtRest: !e.hasRunningLoad()}
+	e.trials[e.recordID(s.ID)] = &trial{step: s.Step, aim: s.aim, isAtRest: !e.hasRunningLoad()}
 }
+
+func (e *engine) oweSends(s *observed) { e.env.Traffic.OweSends(s.aim) }
 
 // hasRunningLoad reports a load that the file has started and not stopped. The caller holds mu.
 func (e *engine) hasRunningLoad() bool {
@@ -161,7 +166,7 @@ func (e *engine) bystanders(ctx context.Context) map[*spec.Step]bool {
 	holdsNone := map[string]bool{} // by broker
 	mayHold := func(broker string) bool {
 		if _, wasAsked := holdsNone[broker]; !wasAsked {
-			holdsNone[broker] = verb.CensusOf(e.env).HoldsNone(ctx, broker, written)
+			holdsNone[broker] = verb.CensusOf(e.env.ClusterEnv).HoldsNone(ctx, broker, written)
 		}
 		return !holdsNone[broker]
 	}

@@ -19,58 +19,46 @@ const closeAccess = "access.close"
 const deletionSpreads = 2 * time.Second
 
 // beginDeletion reads back what a step is about to delete, or to close to the runner, since the ending will be too late
-// for it. A step that has to overlap with another is not held up. The function that it returns is told whether the step
-// was done.
-func (e *engine) beginDeletion(
-	ctx context.Context, stage string, s *spec.Step, with map[string]any,
-) (end func(isDone bool)) {
-	deleted := verb.DeletedBy(s.Use, with)
+// for it. A step that has to overlap with another is not held up.
+func (e *engine) beginDeletion(ctx context.Context, s *observed) {
+	deleted := verb.DeletedBy(s.Use, s.with)
 	// A command that is refused for one topic still deletes the others.
 	takesEffect := len(s.Refused) == 0 || len(deleted) > 1
 	reads := s.During == "" && len(s.Meanwhile) == 0 && takesEffect && !e.isAfterVerdict
-	end = func(bool) {}
 	if len(deleted) > 0 {
-		endDeletion := e.env.BeginDeletion(ctx, deleted, reads)
-		end = func(isDone bool) {
-			if isDone {
-				endDeletion(deleted)
-			} else {
-				endDeletion(e.partlyDeletedBy(s))
-			}
-			e.env.WriteToDeleted(e.expectsSendErrorsAfter(s))
-		}
+		s.endDeletion = e.env.Traffic.BeginDeletion(ctx, deleted, reads)
 	}
 	if !reads {
-		return end
+		return
 	}
 	for _, f := range families {
 		for _, w := range e.workloads.all {
 			isTakenAway := w.writesTo(deleted) || s.Use == closeAccess
 			if w.family == f && (w.isRepeatable() || w.isAtRest) && w.isOpen() && isTakenAway {
-				_ = e.readBack(ctx, stage, w) // If it fails, the ending says that it was not judged.
+				_ = e.readBack(ctx, s.stage, w) // If it fails, the ending says that it was not judged.
 			}
 		}
 	}
-	return end
 }
 
 // notePartialDeletion takes account of the topics that a step has deleted although it has failed. The caller holds mu.
-func (e *engine) notePartialDeletion(s *spec.Step, with, out map[string]any) {
-	if len(verb.DeletedBy(s.Use, with)) == 0 {
-		return
+func (e *engine) notePartialDeletion(s *observed) {
+	if !s.isDone && len(verb.DeletedBy(s.Use, s.with)) > 0 {
+		s.deleted = verb.DeletedIn(s.out)
+		e.workloads.noteDeletion(s.Step, s.deleted, e.env.Recorder.Now())
 	}
-	ws := &e.workloads
-	if ws.partlyDeleted == nil {
-		ws.partlyDeleted = map[*spec.Step][]string{}
-	}
-	ws.partlyDeleted[s] = verb.DeletedIn(out)
-	ws.noteDeletion(s, ws.partlyDeleted[s], e.env.Recorder.Now())
 }
 
-func (e *engine) partlyDeletedBy(s *spec.Step) []string {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	return e.workloads.partlyDeleted[s]
+// endDeletion tells the clients which of their topics are gone.
+func (e *engine) endDeletion(s *observed) {
+	if s.endDeletion == nil {
+		return
+	}
+	if s.err == nil && !s.wasRefused {
+		s.deleted = verb.DeletedBy(s.Use, s.with)
+	}
+	s.endDeletion(s.deleted)
+	e.env.Traffic.WriteToDeleted(e.expectsSendErrorsAfter(s.Step))
 }
 
 // untroubled are the outputs of a load's verbs when its producer has met no error.

@@ -120,7 +120,7 @@ func (e *engine) diskShortage() string {
 	if e.options.Scenario.LimitsOf(e.options.Aspects).DiskBytes > 0 { // The file fills disks itself.
 		return ""
 	}
-	if full := verb.CensusOf(e.env).FullDisk(context.Background()); full != "" {
+	if full := verb.CensusOf(e.env.ClusterEnv).FullDisk(context.Background()); full != "" {
 		return "space ran out during the run: " + full + ": free space where the brokers have their volumes"
 	}
 	return ""

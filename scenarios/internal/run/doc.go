@@ -39,6 +39,7 @@
 //	secrets.go    keeping passwords and tokens out of every file
 //	abilities.go  what the steps need, against what the setup can
 //	step.go       one step: inputs, timeout, record
+//	observers.go  the one list of what takes account of steps
 //	meanwhile.go  a step with those that run beside it, and loops
 //	part.go       parts of a step that are recorded as steps
 //	pause.go      stopping between steps, and the orders that end a pause

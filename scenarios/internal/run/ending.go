@@ -45,7 +45,7 @@ func (e *engine) end(ctx context.Context, isComplete bool) {
 	}
 	open := xslices.Filter(e.workloads.all, (*workload).isOpen)
 	if len(open) > 0 {
-		e.env.WriteToDeleted(false)
+		e.env.Traffic.WriteToDeleted(false)
 	}
 	if len(open) > 0 || isShort && len(e.lasting) > 0 {
 		e.log.Add(runfile.Event{Kind: runfile.StageStarted, Stage: stageEnding, Judged: true})
@@ -102,7 +102,9 @@ func (e *engine) doImplicit(
 	if ctx.Err() != nil {
 		return nil, ctx.Err()
 	}
-	return e.do(verb.WithStep(ctx, s.ID, nil), stage, s, with, nil)
+	seen := &observed{Step: s, stage: stage, with: with}
+	err := e.do(verb.WithStep(ctx, s.ID, nil), seen, nil)
+	return seen.out, err
 }
 
 // implicitCheck is a criterion of the runner on a workload, before it is judged.
@@ -129,7 +131,7 @@ func resumptionTitle(load verb.LoadState) string {
 
 // judgeResumption sees that every partition of a load takes records again.
 func (e *engine) judgeResumption(ctx context.Context) {
-	for _, state := range e.env.Loads() {
+	for _, state := range e.env.Traffic.Loads() {
 		w := e.workloads.find(loads, state.ID)
 		if w == nil || !state.IsWriting || w.gone != "" {
 			continue
@@ -200,7 +202,7 @@ func (e *engine) concludeWorkload(ctx context.Context, w *workload, isOpen bool)
 	for _, deletion := range w.unread {
 		e.judgeUnread(w, "deleted_read_back", deletion)
 	}
-	if err := e.env.UnreadOffsets(w.name); w.family == groups && err != nil {
+	if err := e.env.Traffic.UnreadOffsets(w.name); w.family == groups && err != nil {
 		e.judgeUnread(w, "reset_read_back", "their offsets were not read before they were replaced: "+err.Error())
 	}
 	if w.isEmpty() {

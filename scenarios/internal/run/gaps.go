@@ -71,7 +71,7 @@ type gapChecks struct {
 }
 
 func (e *engine) gapChecksOf(load string, kind gapKind) (checks gapChecks) {
-	measured := e.env.Timetable.MeasuredOf(load)
+	measured := e.env.Traffic.Timetable.MeasuredOf(load)
 	for _, reading := range e.gapReadings {
 		its := xslices.Filter(measured, func(m verb.Measured) bool { return m.Step == reading.step })
 		if reading.kind != kind || len(its) == 0 {

@@ -23,12 +23,12 @@ func notesOnRounds(t *testing.T, condition string, stalled, judged int) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	e := &engine{progress: newProgress(), record: &runfile.Run{}, env: &verb.Env{Recorder: history.NewRecorder()}}
+	e := &engine{progress: newProgress(), record: &runfile.Run{}, env: verb.NewEnv(verb.Config{Recorder: history.NewRecorder()})}
 	e.values = spec.Values{"look": map[string]any{"produce_gap_ms": 4.0, "consume_gap_ms": 4.0, "errors": int64(0)}}
 	for round := 1; round <= 3; round++ {
 		e.rounds["look"] = round
 		from := int64(round) * 10 * second
-		e.env.Timetable.NoteMeasured(verb.Measured{Step: e.recordID("look"), Load: "load", From: from, To: from + 9*second})
+		e.env.Traffic.Timetable.NoteMeasured(verb.Measured{Step: e.recordID("look"), Load: "load", From: from, To: from + 9*second})
 		if round == judged {
 			e.noteGapsRead(checksOf(file.Aspects)[0])
 		}

@@ -67,7 +67,12 @@ func (e *engine) keepDisturbing(fault *spec.Step, handle int) {
 }
 
 // noteFault notes that a step has begun a fault, or ended some. The caller holds mu.
-func (e *engine) noteFault(s *spec.Step, with, outputs map[string]any) {
+func (e *engine) noteFault(seen *observed) {
+	s, with, outputs := seen.Step, seen.with, seen.out
+	if !seen.isDone {
+		e.notePartialFault(s, with, outputs)
+		return
+	}
 	for _, l := range e.lasting {
 		if l.isEndedBy(s, with, outputs) {
 			l.isEndedEarly = true

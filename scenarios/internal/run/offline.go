@@ -32,7 +32,7 @@ func (e *engine) findOffline(ctx context.Context) {
 	if e.isLeftImpaired() {
 		within = impairedWithin
 	}
-	found, err := verb.CensusOf(e.env).Offline(ctx, within)
+	found, err := verb.CensusOf(e.env.ClusterEnv).Offline(ctx, within)
 	if err == nil && len(found.Names) == 0 {
 		e.hold(aboutLeaders)
 		return

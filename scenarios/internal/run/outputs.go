@@ -1,6 +1,7 @@
 package run
 
 import (
+	"context"
 	"slices"
 
 	"github.com/ister-mq/ister/internal/leaf/xslices"
@@ -9,8 +10,8 @@ import (
 
 // spareOutputs keeps a load that names no topics away from those that the file's transactions write to. They would
 // otherwise consume their own output.
-func (e *engine) spareOutputs(s *spec.Step, with map[string]any) {
-	if s.Use != loads.starter || len(topicsIn(with["topics"])) > 0 || with["in_kafka"] == true {
+func (e *engine) spareOutputs(_ context.Context, s *observed) {
+	if s.Use != loads.starter || len(topicsIn(s.with["topics"])) > 0 || s.with["in_kafka"] == true {
 		return
 	}
 	var outputs []string
@@ -24,6 +25,6 @@ func (e *engine) spareOutputs(s *spec.Step, with map[string]any) {
 	defer e.mu.Unlock()
 	inputs := xslices.Filter(e.workloads.topics, func(topic string) bool { return !slices.Contains(outputs, topic) })
 	if len(inputs) > 0 && len(inputs) < len(e.workloads.topics) {
-		with["topics"] = spec.ToValue(inputs)
+		s.with["topics"] = spec.ToValue(inputs)
 	}
 }

@@ -79,19 +79,20 @@ func (e *engine) prepare(ctx context.Context) bool {
 	if e.journal, err = recorder.Journal(filepath.Join(e.dir, HistoryFile)); err != nil {
 		return e.unfit(err)
 	}
-	e.env = &verb.Env{
+	config := verb.Config{
 		RunID: e.record.ID, Seed: e.options.Seed, Dir: e.dir, Brokers: s.Brokers, Topics: e.plannedTopics(), Cluster: cluster, Recorder: recorder, TLS: secure, Token: token,
 		SlowsStore:    slices.ContainsFunc(s.AllSteps(), func(step *spec.Step) bool { return step.Use == "store.slow" }),
 		UpgradeBinary: e.options.UpgradeBinary, Versions: e.record.Versions,
 		Say: func(text string) { e.log.Add(runfile.Event{Kind: runfile.StepSays, Text: text}) },
 	}
 	if c, ok := setups.As[interface{ KafkaLogin() *kafkalogin.Login }](cluster); ok {
-		e.env.KafkaLogin = c.KafkaLogin()
+		config.KafkaLogin = c.KafkaLogin()
 	}
-	e.env.Given = client.Options{Cleartext: true} // The credentials of the run's own brokers end with the run.
+	config.Given = client.Options{Cleartext: true} // The credentials of the run's own brokers end with the run.
 	if c, ok := setups.As[interface{ LoginOptions() client.Options }](cluster); ok {
-		e.env.Given = c.LoginOptions()
+		config.Given = c.LoginOptions()
 	}
+	e.env = verb.NewEnv(config)
 	e.sampler = startSampler(context.WithoutCancel(ctx), &sampler{dir: e.dir, login: e.env.Login(), nameOf: e.env.NameOf, progress: e.env.Recorder.Progress, add: e.log.Add, actor: "scenario:" + e.record.ID + "/sampler"})
 	e.sampler.see(cluster.Brokers())
 	limits := s.LimitsOf(e.options.Aspects)

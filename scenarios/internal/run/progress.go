@@ -58,7 +58,7 @@ func (e *engine) beginRound(s *spec.Step) string {
 	if s.Repeats() {
 		e.rounds[s.ID]++
 	}
-	e.env.Timetable.NoteTurn(e.recordID(s.ID), e.env.Recorder.Now())
+	e.env.Traffic.Timetable.NoteTurn(e.recordID(s.ID), e.env.Recorder.Now())
 	return e.recordID(s.ID)
 }
 

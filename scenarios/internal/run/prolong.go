@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/ister-mq/ister/internal/leaf/sleep"
-	"github.com/ister-mq/ister/scenarios/internal/spec"
 )
 
 const (
@@ -17,7 +16,7 @@ const (
 )
 
 // prolongBefore keeps the faults that a step may undo until they have tested something.
-func (e *engine) prolongBefore(ctx context.Context, s *spec.Step) {
+func (e *engine) prolongBefore(ctx context.Context, s *observed) {
 	e.prolong(ctx, func(l *lasting) bool {
 		return s.Undoes == l.step || s.Undoes == nil && s.Use == l.step.Verb.Undo
 	})

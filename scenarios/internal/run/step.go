@@ -23,24 +23,27 @@ func (e *engine) step(ctx context.Context, stage string, s *spec.Step) error {
 	if s.Undoes != nil {
 		with, err = e.undoInputs(ctx, s)
 	}
-	var aim verb.Aim
-	if err == nil {
-		e.prolongBefore(ctx, s)
-		e.readBeforeWipe(ctx, stage, s)
-		e.spareOutputs(s, with)
-		aim = v.AimOf(e.env, with) // before the roles are resolved, since a role says what the file aims at
-		e.beginTrial(s, aim)
-		with, err = e.resolve(ctx, s, v, with)
+	seen := &observed{Step: s, stage: stage, with: with}
+	for _, o := range observers {
+		if err == nil && o.approach != nil {
+			o.approach(e, ctx, seen)
+		}
 	}
-	endDeletion := func(bool) {}
 	if err == nil {
-		endDeletion = e.beginDeletion(ctx, stage, s, with)
+		seen.with, err = e.resolve(ctx, s, v, seen.with)
 	}
-	out, err := e.do(ctx, stage, s, with, err)
-	e.env.OweSends(aim)
-	wasRefused := len(s.Refused) > 0 && out[spec.RefusalCode] != "none"
-	endDeletion(err == nil && !wasRefused)
-	return err
+	for _, o := range observers {
+		if err == nil && o.begin != nil {
+			o.begin(e, ctx, seen)
+		}
+	}
+	seen.err = e.do(ctx, seen, err)
+	for _, o := range observers {
+		if o.leave != nil {
+			o.leave(e, seen)
+		}
+	}
+	return seen.err
 }
 
 // resolve replaces roles by the names of brokers, and steps by the ids of their latest rounds.
@@ -78,9 +81,8 @@ func (e *engine) recordOf(stage string, s *spec.Step) runfile.Step {
 }
 
 // do calls the verb of a step with its inputs, and records the step. err is why the inputs could not be had, if so.
-func (e *engine) do(
-	ctx context.Context, stage string, s *spec.Step, with map[string]any, err error,
-) (map[string]any, error) {
+func (e *engine) do(ctx context.Context, seen *observed, err error) error {
+	s, stage, with := seen.Step, seen.stage, seen.with
 	v, _ := verb.Lookup(s.Use)
 	began := time.Now()
 	e.mu.Lock()
@@ -98,29 +100,24 @@ func (e *engine) do(
 		out, err = e.perform(verb.WithParts(ctx, parts), s, v, with, &record.Attempts)
 	}
 	e.sampler.see(e.env.Cluster.Brokers())
-	e.env.LookForExits()
+	e.env.Processes.LookForExits()
 
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	wasDone := err == nil
+	seen.out, seen.isDone = out, err == nil
 	if out != nil {
 		record.Note = v.Note(out)
 	}
-	if !wasDone {
-		e.notePartialFault(s, with, out)
-		e.notePartialDeletion(s, with, out)
-	}
 	if len(s.Refused) > 0 {
 		out, err = e.refusal(s, &record, out, err)
-	} else if wasDone {
+		seen.wasRefused = out[spec.RefusalCode] != "none"
+	} else if seen.isDone {
 		e.noteShortfalls(stage, s, &record, out)
 	}
-	e.noteStepUnderFaults(s, out)
-	if wasDone {
-		e.noteWorkloads(s, with, out)
-		e.noteFault(s, with, out)
-		e.noteChange(s, with, out)
-		e.hasDisturbed = e.hasDisturbed || isDisturbance(s)
+	for _, o := range observers {
+		if o.end != nil {
+			o.end(e, seen)
+		}
 	}
 	e.unproven[s.ID] = err != nil
 	if out != nil {
@@ -133,7 +130,7 @@ func (e *engine) do(
 			e.lastLooks[s.ID] = out
 		}
 	}
-	return out, cmp.Or(err, e.endStep(record, began, err))
+	return cmp.Or(err, e.endStep(record, began, err))
 }
 
 // endStep records a step with the error that it ended with, if any. It returns why the record could not be written.
@@ -242,7 +239,7 @@ func (e *engine) perform(ctx context.Context, s *spec.Step, v *verb.Verb, with m
 	}
 	if v.Disturbs {
 		defer e.sampler.watch()()
-		handle, err := e.env.BeginDisturbance(ctx, s.Use, e.secrets.Text(fmt.Sprint(plain(with))))
+		handle, err := e.env.Traffic.BeginDisturbance(ctx, s.Use, e.secrets.Text(fmt.Sprint(plain(with))))
 		if s.Undo == nil {
 			defer e.env.Recorder.EndDisturbance(handle)
 		} else {

@@ -41,7 +41,7 @@ func (e *engine) hinderedCheck(c *spec.Check, began time.Time) string {
 
 // hinderedWait is hindered for a wait that has run out. More time would not have helped while brokers refuse sends.
 func (e *engine) hinderedWait(began time.Time) string {
-	if why := cmp.Or(e.diskShortage(), e.stopExcuse(began)); why != "" || e.env.RefusalSince(began) != "" {
+	if why := cmp.Or(e.diskShortage(), e.stopExcuse(began)); why != "" || e.env.Traffic.RefusalSince(began) != "" {
 		return why
 	}
 	return cmp.Or(e.hindered(began), e.disk.excuseForWait())

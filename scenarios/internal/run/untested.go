@@ -146,7 +146,8 @@ func (e *engine) settleWhen(s *spec.Step, values spec.Values, err error) {
 var waitForRecords = []string{"load.wait", "app.wait", "transactions.wait", "message.consume", "store.read"}
 
 // noteStepUnderFaults tells the faults that last of a step of the file that has ended. The caller holds mu.
-func (e *engine) noteStepUnderFaults(s *spec.Step, outputs map[string]any) {
+func (e *engine) noteStepUnderFaults(seen *observed) {
+	s, outputs := seen.Step, seen.out
 	if s.Implicit {
 		return
 	}

@@ -12,9 +12,9 @@ import (
 
 // readBeforeWipe reads records back once more before a step stops brokers for a wipe of the whole cluster. The wipe
 // itself is too late for that, since it takes only brokers that do not run.
-func (e *engine) readBeforeWipe(ctx context.Context, stage string, s *spec.Step) {
+func (e *engine) readBeforeWipe(ctx context.Context, s *observed) {
 	overlaps := s.During != "" || len(s.Meanwhile) > 0
-	if overlaps || e.isAfterVerdict || !isRestart(s.Verb.Undo) || !e.leadsToWipe(s) {
+	if overlaps || e.isAfterVerdict || !isRestart(s.Verb.Undo) || !e.leadsToWipe(s.Step) {
 		return
 	}
 	brokers := e.env.Cluster.Brokers()
@@ -30,7 +30,7 @@ func (e *engine) readBeforeWipe(ctx context.Context, stage string, s *spec.Step)
 		if _, isStranded := e.env.Stranded(ctx, w.topics); isStranded {
 			continue
 		}
-		err := e.readBack(ctx, stage, w)
+		err := e.readBack(ctx, s.stage, w)
 		// As at the ending, only a file of the long form may leave its cluster unfit for clients.
 		if err != nil && e.options.Scenario.Short && len(e.lasting) == 0 {
 			w.unread = append(w.unread, "before the wipe: "+err.Error())

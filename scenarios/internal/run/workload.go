@@ -138,7 +138,6 @@ type workloads struct {
 	backup      any      // the moment of the last backup
 	backedUp    []string // the topics that existed then
 
-	partlyDeleted map[*spec.Step][]string // the topics that a step has deleted although it has failed
 }
 
 // find is the workload of a family that an input names. No name stands for the only one, or for the default one.
@@ -172,7 +171,11 @@ func topicsIn(value any) []string {
 
 // noteWorkloads takes account of a step that was done. What is disturbed after its verdict is read again. The caller
 // holds mu.
-func (e *engine) noteWorkloads(s *spec.Step, with, out map[string]any) {
+func (e *engine) noteWorkloads(seen *observed) {
+	if !seen.isDone {
+		return
+	}
+	s, with, out := seen.Step, seen.with, seen.out
 	ws, now := &e.workloads, e.env.Recorder.Now()
 	for _, f := range families {
 		switch s.Use {

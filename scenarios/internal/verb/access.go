@@ -77,27 +77,27 @@ func init() {
 	}, accessOpen, nil)
 }
 
-// as is a client of the admin API with a login; "" has none.
-func (e *Env) as(token string) (*client.Client, error) {
-	return e.loggedIn(client.Options{Token: token})
+// adminAs is a client of the admin API with a login; "" has none.
+func adminAs(env *ClusterEnv, token string) (*client.Client, error) {
+	return loggedIn(env, client.Options{Token: token})
 }
 
-func (e *Env) loggedIn(login client.Options) (*client.Client, error) {
-	return e.loggedInBy(e.strangersTLS(), login)
+func loggedIn(env *ClusterEnv, login client.Options) (*client.Client, error) {
+	return loggedInBy(env, env.strangersTLS(), login)
 }
 
-func (e *Env) loggedInBy(secure *tls.Config, login client.Options) (*client.Client, error) {
-	login.Endpoints = append(login.Endpoints, e.adminAddresses()...)
+func loggedInBy(env *ClusterEnv, secure *tls.Config, login client.Options) (*client.Client, error) {
+	login.Endpoints = append(login.Endpoints, env.adminAddresses()...)
 	if len(login.Endpoints) == 0 {
 		return nil, errors.New("no broker that runs has an admin API")
 	}
-	login.TLS, login.Actor, login.RetryFor = secure, "scenario:"+e.RunID, 10*time.Second
-	login.Cleartext = e.Given.Cleartext
+	login.TLS, login.Actor, login.RetryFor = secure, "scenario:"+env.RunID, 10*time.Second
+	login.Cleartext = env.Given.Cleartext
 	return client.New(login)
 }
 
 // strangersTLS is for somebody without the certificate by which the runner itself logs in.
-func (e *Env) strangersTLS() *tls.Config {
+func (e *ClusterEnv) strangersTLS() *tls.Config {
 	if e.TLS == nil {
 		return nil
 	}
@@ -106,25 +106,25 @@ func (e *Env) strangersTLS() *tls.Config {
 	return out
 }
 
-// stranger are the options of a Kafka client that has not logged in.
-func (e *Env) stranger() []kgo.Opt {
-	at := e.bootstrap()
-	at.TLS, at.SASL = e.strangersTLS(), nil
+// strangerOptions are the options of a Kafka client that has not logged in.
+func strangerOptions(env *ClusterEnv) []kgo.Opt {
+	at := env.bootstrap()
+	at.TLS, at.SASL = env.strangersTLS(), nil
 	return at.Options()
 }
 
-// root is a client of the admin that access.close made.
-func (e *Env) root(logins []string) (*client.Client, error) {
+// rootAdmin is a client of the admin that access.close made.
+func rootAdmin(env *ClusterEnv, logins []string) (*client.Client, error) {
 	if len(logins) == 0 {
 		return nil, errors.New("there is no login: access.close did not end")
 	}
-	return e.as(logins[0])
+	return adminAs(env, logins[0])
 }
 
 // verdictAdmin is Admin for the runner's own verdict, which access.close must not shut out. Call done after its use.
-func (e *Env) verdictAdmin() (admin *client.Client, done func(), err error) {
+func (e *ClusterEnv) verdictAdmin() (admin *client.Client, done func(), err error) {
 	if login := e.rootLogin.Load(); login != nil {
-		admin, err = e.as(*login)
+		admin, err = adminAs(e, *login)
 		return admin, func() { admin.Close() }, err
 	}
 	admin, err = e.Admin()
@@ -132,14 +132,14 @@ func (e *Env) verdictAdmin() (admin *client.Client, done func(), err error) {
 }
 
 // withVerdictLogin does the same for a Kafka client.
-func (e *Env) withVerdictLogin(at load.Bootstrap) load.Bootstrap {
-	if login := e.rootLogin.Load(); login != nil {
-		return load.Bootstrap{Addresses: at.Addresses, TLS: e.strangersTLS(), Token: *login, Given: e.Given}
+func withVerdictLogin(env *ClusterEnv, at load.Bootstrap) load.Bootstrap {
+	if login := env.rootLogin.Load(); login != nil {
+		return load.Bootstrap{Addresses: at.Addresses, TLS: env.strangersTLS(), Token: *login, Given: env.Given}
 	}
 	return at
 }
 
-func accessClose(ctx context.Context, env *Env, _ none) (accessCloseOutputs, error) {
+func accessClose(ctx context.Context, env *ClusterEnv, _ none) (accessCloseOutputs, error) {
 	out := accessCloseOutputs{Users: []string{}, Logins: []string{}}
 	runner, err := env.Admin()
 	if err != nil {
@@ -152,7 +152,7 @@ func accessClose(ctx context.Context, env *Env, _ none) (accessCloseOutputs, err
 	if _, err := runner.Access.DeleteUser(ctx, &adminv1.DeleteUserRequest{Name: User}); err != nil && !client.IsReason(err, "USER_NOT_FOUND") {
 		return out, err
 	}
-	open, err := env.as("")
+	open, err := adminAs(env, "")
 	if err != nil {
 		return out, err
 	}
@@ -177,7 +177,7 @@ func accessClose(ctx context.Context, env *Env, _ none) (accessCloseOutputs, err
 		if err != nil {
 			return out, fmt.Errorf("make the user %s: %w", role, err)
 		}
-		as, err := env.loggedIn(client.Options{User: role, Password: made.GetPassword()})
+		as, err := loggedIn(env, client.Options{User: role, Password: made.GetPassword()})
 		if err != nil {
 			return out, err
 		}
@@ -191,7 +191,7 @@ func accessClose(ctx context.Context, env *Env, _ none) (accessCloseOutputs, err
 	if err := tooEarly(); err != nil { // there is one, who has not asked
 		return out, err
 	}
-	root, err := env.as(out.Logins[0])
+	root, err := adminAs(env, out.Logins[0])
 	if err != nil {
 		return out, err
 	}
@@ -205,8 +205,8 @@ func accessClose(ctx context.Context, env *Env, _ none) (accessCloseOutputs, err
 	return out, nil
 }
 
-func accessOpen(ctx context.Context, env *Env, in accessOpenInputs) (accessOpenOutputs, error) {
-	root, err := env.root(in.Logins)
+func accessOpen(ctx context.Context, env *ClusterEnv, in accessOpenInputs) (accessOpenOutputs, error) {
+	root, err := rootAdmin(env, in.Logins)
 	if err != nil {
 		return accessOpenOutputs{}, err
 	}
@@ -305,13 +305,13 @@ var attempts = []attempt{
 // tryTimeout bounds one attempt. A client that may not log in gets no answer but a closed connection.
 const tryTimeout = 15 * time.Second
 
-func accessTry(ctx context.Context, env *Env, in accessTryInputs) (accessTryOutputs, error) {
+func accessTry(ctx context.Context, env *ClusterEnv, in accessTryInputs) (accessTryOutputs, error) {
 	out := accessTryOutputs{Wrong: []string{}, First: "none"}
 	if len(in.Logins) != len(accessRoles) {
 		return out, fmt.Errorf("%d logins, expected one for each of %s", len(in.Logins), strings.Join(accessRoles, ", "))
 	}
 	for i, role := range append(slices.Clone(accessRoles), anonymous) {
-		who := &person{kafka: env.stranger(), topic: in.Topic}
+		who := &person{kafka: strangerOptions(env), topic: in.Topic}
 		token := ""
 		if role != anonymous {
 			token = in.Logins[i]
@@ -319,7 +319,7 @@ func accessTry(ctx context.Context, env *Env, in accessTryInputs) (accessTryOutp
 			who.kafka = append(who.kafka, kgo.SASL(scram.Auth{User: user, Pass: password}.AsSha256Mechanism()))
 		}
 		var err error
-		if who.admin, err = env.as(token); err != nil {
+		if who.admin, err = adminAs(env, token); err != nil {
 			return out, err
 		}
 		for _, a := range attempts {

@@ -62,7 +62,7 @@ func init() {
 
 // intruder has what an attacker may get hold of: a key of the CA, with which certificates of other clusters were signed, too.
 type intruder struct {
-	env       *Env
+	env       *ClusterEnv
 	authority *certs.Authority
 	nodes     string // address of a broker for other brokers
 }
@@ -139,7 +139,7 @@ func (i *intruder) asClient(ctx context.Context, id certs.Identity) (string, err
 	if err != nil {
 		return "", err
 	}
-	as, err := i.env.loggedInBy(config, client.Options{})
+	as, err := loggedInBy(i.env, config, client.Options{})
 	if err != nil {
 		return "", err
 	}
@@ -151,7 +151,7 @@ func (i *intruder) asClient(ctx context.Context, id certs.Identity) (string, err
 	return "", err
 }
 
-func accessIntrude(ctx context.Context, env *Env, in accessMisuseInputs) (accessMisuseOutputs, error) {
+func accessIntrude(ctx context.Context, env *ProcessEnv, in accessMisuseInputs) (accessMisuseOutputs, error) {
 	out := accessMisuseOutputs{Wrong: []string{}, First: "none"}
 	joiner, canJoin := setups.As[setups.Joiner](env.Cluster)
 	authority, err := certs.ReadAuthority(filepath.Join(env.Dir, CAFile))
@@ -161,18 +161,18 @@ func accessIntrude(ctx context.Context, env *Env, in accessMisuseInputs) (access
 	if !canJoin {
 		return out, &EnvironmentError{errors.New("brokers of this setup cannot join by themselves")}
 	}
-	root, err := env.root(in.Logins)
+	root, err := rootAdmin(env.ClusterEnv, in.Logins)
 	if err != nil {
 		return out, err
 	}
 	defer root.Close()
-	who := &intruder{env: env, authority: authority, nodes: env.Cluster.Brokers()[0].Raft}
+	who := &intruder{env: env.ClusterEnv, authority: authority, nodes: env.Cluster.Brokers()[0].Raft}
 
 	token, err := root.Cluster.CreateJoinToken(ctx, &adminv1.CreateJoinTokenRequest{Uses: 1})
 	if err != nil {
 		return out, fmt.Errorf("make a join token: %w", err)
 	}
-	removed, err := env.joinAndLeave(ctx, root, joiner, token.GetToken())
+	removed, err := joinAndLeave(ctx, env, root, joiner, token.GetToken())
 	if err != nil {
 		return out, err
 	}
@@ -186,7 +186,7 @@ func accessIntrude(ctx context.Context, env *Env, in accessMisuseInputs) (access
 		what, want string
 		do         func() (string, error)
 	}{
-		{"a join token that was used", "JOIN_TOKEN_INVALID", func() (string, error) { return env.joinAgain(ctx, joiner, token.GetToken()) }},
+		{"a join token that was used", "JOIN_TOKEN_INVALID", func() (string, error) { return joinAgain(ctx, env, joiner, token.GetToken()) }},
 		{"the certificate of a removed node", "NODE_REMOVED", func() (string, error) { return who.asNode(ctx, node(removed), removed) }},
 		{"a node of another cluster with the same CA", "WRONG_CLUSTER", func() (string, error) { return who.asNode(ctx, node(foreign), removed) }},
 		{"a client's certificate on the port for nodes", "CERTIFICATE_REFUSED", func() (string, error) {
@@ -200,9 +200,11 @@ func accessIntrude(ctx context.Context, env *Env, in accessMisuseInputs) (access
 			return who.asClient(ctx, certs.Identity{Role: certs.RoleClient, Name: "admin", Cluster: foreign.Cluster})
 		}},
 		{"a node's certificate on the port for clients", "LOGIN_REQUIRED", func() (string, error) { return who.asClient(ctx, node(removed)) }},
-		{"a login by SCRAM", "", func() (string, error) { return env.scram(ctx, scramByHand{user: user, password: password}) }},
+		{"a login by SCRAM", "", func() (string, error) {
+			return tryScram(ctx, env.ClusterEnv, scramByHand{user: user, password: password})
+		}},
 		{"the same with another nonce", kerr.SaslAuthenticationFailed.Message, func() (string, error) {
-			return env.scram(ctx, scramByHand{user: user, password: password, isForged: true})
+			return tryScram(ctx, env.ClusterEnv, scramByHand{user: user, password: password, isForged: true})
 		}},
 	} {
 		out.Attempts++
@@ -219,16 +221,16 @@ func accessIntrude(ctx context.Context, env *Env, in accessMisuseInputs) (access
 }
 
 // joinAndLeave has a broker join with a token, and removes it. It returns who that was.
-func (e *Env) joinAndLeave(ctx context.Context, root *client.Client, joiner setups.Joiner, token string) (client.NodeInfo, error) {
+func joinAndLeave(ctx context.Context, env *ProcessEnv, root *client.Client, joiner setups.Joiner, token string) (client.NodeInfo, error) {
 	var info client.NodeInfo
-	b, err := e.joinBroker(ctx, joiner, setups.Joining{Token: token})
+	b, err := env.joinBroker(ctx, joiner, setups.Joining{Token: token})
 	if err != nil {
 		return info, &EnvironmentError{fmt.Errorf("start a broker: %w", err)}
 	}
-	if serves, says := e.ready(ctx, b.Name); !serves {
+	if serves, says := env.ready(ctx, b.Name); !serves {
 		return info, fmt.Errorf("%s does not serve: %s", b.Name, says)
 	}
-	own, err := e.AdminOf(b.Name)
+	own, err := env.AdminOf(b.Name)
 	if err != nil {
 		return info, err
 	}
@@ -240,18 +242,18 @@ func (e *Env) joinAndLeave(ctx context.Context, root *client.Client, joiner setu
 		return info, fmt.Errorf("remove %s: %w", b.Name, err)
 	}
 	return info, poll(ctx, lookEvery, func() (bool, string, error) {
-		return !e.runs(b.Name), b.Name + " is being removed", nil // its process ends by itself
+		return !env.runs(b.Name), b.Name + " is being removed", nil // its process ends by itself
 	})
 }
 
 // joinAgain starts a broker with a token that is used up, and gives the reason why it is not let in.
-func (e *Env) joinAgain(ctx context.Context, joiner setups.Joiner, token string) (reason string, err error) {
-	b, err := e.joinBroker(ctx, joiner, setups.Joining{Token: token})
+func joinAgain(ctx context.Context, env *ProcessEnv, joiner setups.Joiner, token string) (reason string, err error) {
+	b, err := env.joinBroker(ctx, joiner, setups.Joining{Token: token})
 	if err != nil {
 		return "", &EnvironmentError{fmt.Errorf("start a broker: %w", err)}
 	}
-	defer func() { err = errors.Join(err, unlessEnded(e.killBroker(ctx, b.Name))) }()
-	own, err := e.AdminOf(b.Name)
+	defer func() { err = errors.Join(err, unlessEnded(env.killBroker(ctx, b.Name))) }()
+	own, err := env.AdminOf(b.Name)
 	if err != nil {
 		return "", err
 	}
@@ -275,9 +277,9 @@ func saslOf(token string) (user, password string) {
 	return token[:at], strings.TrimPrefix(token[at:], "-")
 }
 
-// scram logs a Kafka client in, and gives the error's words.
-func (e *Env) scram(ctx context.Context, login scramByHand) (string, error) {
-	c, err := kgo.NewClient(append(e.stranger(), kgo.SASL(login))...)
+// tryScram logs a Kafka client in, and gives the error's words.
+func tryScram(ctx context.Context, env *ClusterEnv, login scramByHand) (string, error) {
+	c, err := kgo.NewClient(append(strangerOptions(env), kgo.SASL(login))...)
 	if err != nil {
 		return "", err
 	}
@@ -349,12 +351,12 @@ func (s scramSession) Challenge(message []byte) (done bool, answer []byte, err e
 	return false, []byte(last + ",p=" + base64.StdEncoding.EncodeToString(proof)), nil
 }
 
-func accessRenew(ctx context.Context, env *Env, in accessPasswordInputs) (accessRenewOutputs, error) {
+func accessRenew(ctx context.Context, env *ClusterEnv, in accessPasswordInputs) (accessRenewOutputs, error) {
 	var out accessRenewOutputs
 	if env.TLS == nil {
 		return out, &EnvironmentError{errors.New("the brokers speak no TLS")}
 	}
-	root, err := env.root(in.Logins)
+	root, err := rootAdmin(env, in.Logins)
 	if err != nil {
 		return out, err
 	}
@@ -363,7 +365,7 @@ func accessRenew(ctx context.Context, env *Env, in accessPasswordInputs) (access
 	// The client reads the file with the CAs again whenever it connects, as long-lived clients should.
 	var trusted atomic.Pointer[tls.Config]
 	trusted.Store(env.strangersTLS())
-	writer, err := kgo.NewClient(append(env.stranger(), kgo.SASL(scramByHand{user: user, password: password}), kgo.DialTLSConfig(nil),
+	writer, err := kgo.NewClient(append(strangerOptions(env), kgo.SASL(scramByHand{user: user, password: password}), kgo.DialTLSConfig(nil),
 		kgo.Dialer(func(ctx context.Context, network, address string) (net.Conn, error) {
 			return (&tls.Dialer{Config: trusted.Load()}).DialContext(ctx, network, address)
 		}), kgo.RecordDeliveryTimeout(2*tryTimeout))...)
@@ -386,12 +388,12 @@ func accessRenew(ctx context.Context, env *Env, in accessPasswordInputs) (access
 	if err := rotate(); err != nil { // every broker trusts both
 		return out, fmt.Errorf("make another CA: %w", err)
 	}
-	if err := env.trustBoth(ctx); err != nil {
+	if err := trustBoth(ctx, env); err != nil {
 		return out, err
 	}
 	trusted.Store(env.strangersTLS())
 	root.Close()
-	if root, err = env.root(in.Logins); err != nil {
+	if root, err = rootAdmin(env, in.Logins); err != nil {
 		return out, err
 	}
 	if err := rotate(); err != nil { // the new one signs
@@ -416,14 +418,14 @@ func accessRenew(ctx context.Context, env *Env, in accessPasswordInputs) (access
 	}
 	load.end()
 	out.Written, out.Failed = load.written.Load(), load.failed.Load()
-	out.NewTaken = env.writeAs(ctx, user, password, in.Topic) == nil
+	out.NewTaken = writeAs(ctx, env, user, password, in.Topic) == nil
 	return out, err
 }
 
 // trustBoth has further clients of this run trust the CAs that the first broker trusts.
-func (e *Env) trustBoth(ctx context.Context) error {
-	b := e.Cluster.Brokers()[0]
-	file := filepath.Join(e.Dir, filepath.Dir(b.LogFile), "data", "tls", "ca.crt")
+func trustBoth(ctx context.Context, env *ClusterEnv) error {
+	b := env.Cluster.Brokers()[0]
+	file := filepath.Join(env.Dir, filepath.Dir(b.LogFile), "data", "tls", "ca.crt")
 	return poll(ctx, lookEvery, func() (bool, string, error) {
 		_, all, err := certs.ReadFile(file)
 		if err != nil {
@@ -432,14 +434,14 @@ func (e *Env) trustBoth(ctx context.Context) error {
 		if len(all) < 2 {
 			return false, b.Name + " does not know the other CA yet", nil
 		}
-		e.mu.Lock()
-		defer e.mu.Unlock()
-		config := e.TLS.Clone()
+		env.mu.Lock()
+		defer env.mu.Unlock()
+		config := env.TLS.Clone()
 		config.RootCAs = x509.NewCertPool()
 		for _, c := range all {
 			config.RootCAs.AddCert(c)
 		}
-		e.TLS, e.adminFor = config, ""
+		env.TLS, env.adminFor = config, ""
 		return true, "", nil
 	})
 }

@@ -77,9 +77,9 @@ func isDenied(err error, withoutLogin bool) bool {
 	return client.IsReason(err, "NOT_AUTHORIZED")
 }
 
-func accessMisuse(ctx context.Context, env *Env, in accessMisuseInputs) (accessMisuseOutputs, error) {
+func accessMisuse(ctx context.Context, env *ClusterEnv, in accessMisuseInputs) (accessMisuseOutputs, error) {
 	out := accessMisuseOutputs{Wrong: []string{}, First: "none"}
-	root, err := env.root(in.Logins)
+	root, err := rootAdmin(env, in.Logins)
 	if err != nil {
 		return out, err
 	}
@@ -99,7 +99,7 @@ func accessMisuse(ctx context.Context, env *Env, in accessMisuseInputs) (accessM
 		return out, err
 	}
 	see := func(login client.Options) error {
-		as, err := env.loggedIn(login)
+		as, err := loggedIn(env, login)
 		if err != nil {
 			return err
 		}
@@ -131,7 +131,7 @@ func accessMisuse(ctx context.Context, env *Env, in accessMisuseInputs) (accessM
 			_, err := root.Access.ChangeRules(ctx, &adminv1.ChangeRulesRequest{Add: deny})
 			return err
 		}},
-		{"a Kafka client with a wrong password", "", func() error { return env.writeAs(ctx, "admin", "wrong", "") }},
+		{"a Kafka client with a wrong password", "", func() error { return writeAs(ctx, env, "admin", "wrong", "") }},
 	} {
 		out.Attempts++
 		err := try.do()
@@ -151,8 +151,8 @@ func accessMisuse(ctx context.Context, env *Env, in accessMisuseInputs) (accessM
 const clocksApart = time.Second
 
 // writeAs writes one record with a new client, or only logs in when no topic is given.
-func (e *Env) writeAs(ctx context.Context, user, password, topic string) error {
-	c, err := kgo.NewClient(append(e.stranger(), kgo.SASL(scram.Auth{User: user, Pass: password}.AsSha256Mechanism()), kgo.RecordDeliveryTimeout(tryTimeout))...)
+func writeAs(ctx context.Context, env *ClusterEnv, user, password, topic string) error {
+	c, err := kgo.NewClient(append(strangerOptions(env), kgo.SASL(scram.Auth{User: user, Pass: password}.AsSha256Mechanism()), kgo.RecordDeliveryTimeout(tryTimeout))...)
 	if err != nil {
 		return err
 	}
@@ -165,9 +165,9 @@ func (e *Env) writeAs(ctx context.Context, user, password, topic string) error {
 	return c.ProduceSync(ctx, &kgo.Record{Topic: topic, Value: []byte("after")}).FirstErr()
 }
 
-func accessPassword(ctx context.Context, env *Env, in accessPasswordInputs) (accessPasswordOutputs, error) {
+func accessPassword(ctx context.Context, env *ClusterEnv, in accessPasswordInputs) (accessPasswordOutputs, error) {
 	var out accessPasswordOutputs
-	root, err := env.root(in.Logins)
+	root, err := rootAdmin(env, in.Logins)
 	if err != nil {
 		return out, err
 	}
@@ -185,7 +185,7 @@ func accessPassword(ctx context.Context, env *Env, in accessPasswordInputs) (acc
 		defer changing.Unlock()
 		return scram.Auth{User: user, Pass: password}, nil
 	})
-	c, err := kgo.NewClient(append(env.stranger(), kgo.SASL(login), kgo.RecordDeliveryTimeout(tryTimeout))...)
+	c, err := kgo.NewClient(append(strangerOptions(env), kgo.SASL(login), kgo.RecordDeliveryTimeout(tryTimeout))...)
 	if err != nil {
 		return out, err
 	}
@@ -219,7 +219,7 @@ func accessPassword(ctx context.Context, env *Env, in accessPasswordInputs) (acc
 	}
 	write()
 	out.Written, out.Failed = written.Load(), failed.Load()
-	out.NewTaken = env.writeAs(ctx, user, changed.GetPassword(), in.Topic) == nil
-	out.OldRefused = errors.Is(env.writeAs(ctx, user, made.GetPassword(), ""), kerr.SaslAuthenticationFailed)
+	out.NewTaken = writeAs(ctx, env, user, changed.GetPassword(), in.Topic) == nil
+	out.OldRefused = errors.Is(writeAs(ctx, env, user, made.GetPassword(), ""), kerr.SaslAuthenticationFailed)
 	return out, nil
 }

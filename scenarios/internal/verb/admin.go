@@ -42,7 +42,7 @@ func init() {
 		doc: "Run any command of ister admin against the run's cluster. A step has the risk of its command, and only " +
 			"a read-only command may have until or run on an attached cluster.",
 		command: "ister admin {command}",
-	}, runAdmin, func(ctx context.Context, env *Env, in commandInputs, before commandOutputs) (commandOutputs, error) {
+	}, runAdmin, func(ctx context.Context, env *TrafficEnv, in commandInputs, before commandOutputs) (commandOutputs, error) {
 		if line, err := parseAdmin(in.Command); err != nil || line.risk() != spec.ReadOnly {
 			return before, errRepeatsChange
 		}
@@ -66,12 +66,12 @@ func resolveAdmin(ctx context.Context, env *Env, with map[string]any) (map[strin
 	}
 	words, err := line.withBrokers(func(r role, wantsAddress bool) (string, error) {
 		// A command that names the controller after its crash is about the broker that crashed.
-		names := env.deadVictimsOf(r)
+		names := deadVictimsOf(env.Roles, r)
 		if len(names) == 0 || !line.isForTheDead() {
-			names = env.heldFor(ctx, adminVerb, r)
+			names = env.Roles.heldFor(ctx, adminVerb, r)
 		}
 		if len(names) == 0 {
-			if names, err = env.brokersIn(ctx, r, false); err != nil {
+			if names, err = env.Traffic.brokersIn(ctx, r, false); err != nil {
 				return "", err
 			}
 		}
@@ -86,7 +86,7 @@ func resolveAdmin(ctx context.Context, env *Env, with map[string]any) (map[strin
 	return with, err
 }
 
-func runAdmin(ctx context.Context, env *Env, in commandInputs) (commandOutputs, error) {
+func runAdmin(ctx context.Context, env *TrafficEnv, in commandInputs) (commandOutputs, error) {
 	line, err := parseAdmin(in.Command)
 	if err == nil {
 		err = line.checkUsage(line.words())
@@ -133,7 +133,7 @@ func runAdmin(ctx context.Context, env *Env, in commandInputs) (commandOutputs, 
 }
 
 // openBackups keeps backups in the run's directory, so that a file without a shell step writes nowhere else.
-func (e *Env) openBackups(location string) (backup.Store, error) {
+func (e *ClusterEnv) openBackups(location string) (backup.Store, error) {
 	if err := checkBackupName(location); err != nil {
 		return nil, err
 	}

@@ -16,7 +16,7 @@ type Aim struct {
 }
 
 // AimOf reads inputs whose roles have not been resolved. It ignores those that Resolve refuses.
-func (v *Verb) AimOf(env *Env, with map[string]any) (aim Aim) {
+func (v *Verb) AimOf(env *ClusterEnv, with map[string]any) (aim Aim) {
 	if topic := v.movedTopic(with); topic != "" {
 		return Aim{Partitions: []history.Slot{{Topic: kafkaName(topic), Partition: -1}}}
 	}

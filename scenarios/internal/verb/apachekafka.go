@@ -94,7 +94,7 @@ func init() {
 	}, kafkaCompare, nil)
 }
 
-func kafkaStart(ctx context.Context, env *Env, in kafkaStartInputs) (kafkaStartOutputs, error) {
+func kafkaStart(ctx context.Context, env *TrafficEnv, in kafkaStartInputs) (kafkaStartOutputs, error) {
 	if env.apache != nil {
 		return kafkaStartOutputs{}, errors.New("this run has started Apache Kafka already")
 	}
@@ -112,7 +112,7 @@ func kafkaStart(ctx context.Context, env *Env, in kafkaStartInputs) (kafkaStartO
 }
 
 // kafkaBootstrap has the nodes of Apache Kafka that run.
-func (e *Env) kafkaBootstrap() (load.Bootstrap, error) {
+func (e *TrafficEnv) kafkaBootstrap() (load.Bootstrap, error) {
 	if e.apache == nil || len(e.apache.Addresses()) == 0 {
 		return load.Bootstrap{}, errors.New("no node of Apache Kafka runs: this step belongs after kafka.start")
 	}
@@ -120,7 +120,7 @@ func (e *Env) kafkaBootstrap() (load.Bootstrap, error) {
 }
 
 // bootstrapFor has the brokers of the cluster that the clients of a load use.
-func (e *Env) bootstrapFor(loadID string) load.Bootstrap {
+func (e *TrafficEnv) bootstrapFor(loadID string) load.Bootstrap {
 	e.mu.Lock()
 	bootstrap, isInKafka := e.inKafka[loadID]
 	e.mu.Unlock()
@@ -130,16 +130,16 @@ func (e *Env) bootstrapFor(loadID string) load.Bootstrap {
 	return e.bootstrap()
 }
 
-func (e *Env) apacheAdmin() (*kadm.Client, error) {
-	bootstrap, err := e.kafkaBootstrap()
+func apacheAdmin(env *TrafficEnv) (*kadm.Client, error) {
+	bootstrap, err := env.kafkaBootstrap()
 	if err != nil {
 		return nil, err
 	}
 	return kadm.NewOptClient(append(bootstrap.Options(), kgo.MetadataMinAge(100*time.Millisecond))...)
 }
 
-func kafkaTopics(ctx context.Context, env *Env, in kafkaTopicsInputs) (kafkaTopicsOutputs, error) {
-	admin, err := env.apacheAdmin()
+func kafkaTopics(ctx context.Context, env *TrafficEnv, in kafkaTopicsInputs) (kafkaTopicsOutputs, error) {
+	admin, err := apacheAdmin(env)
 	if err != nil {
 		return kafkaTopicsOutputs{}, err
 	}
@@ -160,7 +160,7 @@ func kafkaTopics(ctx context.Context, env *Env, in kafkaTopicsInputs) (kafkaTopi
 	return kafkaTopicsOutputs{Names: in.Names}, err
 }
 
-func kafkaKill(_ context.Context, env *Env, in kafkaKillInputs) (kafkaNodesOutputs, error) {
+func kafkaKill(_ context.Context, env *TrafficEnv, in kafkaKillInputs) (kafkaNodesOutputs, error) {
 	if _, err := env.kafkaBootstrap(); err != nil {
 		return kafkaNodesOutputs{}, err
 	}
@@ -168,7 +168,7 @@ func kafkaKill(_ context.Context, env *Env, in kafkaKillInputs) (kafkaNodesOutpu
 	return kafkaNodesOutputs{Running: int64(len(env.apache.Addresses()))}, err
 }
 
-func kafkaStop(_ context.Context, env *Env, _ struct{}) (kafkaNodesOutputs, error) {
+func kafkaStop(_ context.Context, env *TrafficEnv, _ struct{}) (kafkaNodesOutputs, error) {
 	if _, err := env.kafkaBootstrap(); err != nil {
 		return kafkaNodesOutputs{}, err
 	}
@@ -176,8 +176,8 @@ func kafkaStop(_ context.Context, env *Env, _ struct{}) (kafkaNodesOutputs, erro
 	return kafkaNodesOutputs{}, nil
 }
 
-func kafkaCompare(ctx context.Context, env *Env, in kafkaCompareInputs) (out kafkaCompareOutputs, err error) {
-	apache, err := env.apacheAdmin()
+func kafkaCompare(ctx context.Context, env *TrafficEnv, in kafkaCompareInputs) (out kafkaCompareOutputs, err error) {
+	apache, err := apacheAdmin(env)
 	if err != nil {
 		return out, err
 	}

@@ -9,12 +9,12 @@ import (
 func TestKafkaWithoutJavaIsAFaultOfTheEnvironment(t *testing.T) {
 	t.Setenv("PATH", t.TempDir())
 	t.Setenv("JAVA_HOME", "")
-	env := &Env{Dir: t.TempDir()}
-	_, err := kafkaStart(t.Context(), env, kafkaStartInputs{Nodes: 3})
+	env := NewEnv(Config{Dir: t.TempDir()})
+	_, err := kafkaStart(t.Context(), env.Traffic, kafkaStartInputs{Nodes: 3})
 	if _, ok := errors.AsType[*EnvironmentError](err); !ok || !strings.Contains(err.Error(), "install Java 17") {
 		t.Errorf("got %v", err)
 	}
-	_, err = loadStart(t.Context(), env, loadStartInputs{ID: "orders", InKafka: true})
+	_, err = loadStart(t.Context(), env.Traffic, loadStartInputs{ID: "orders", InKafka: true})
 	if err == nil || !strings.Contains(err.Error(), "after kafka.start") {
 		t.Errorf("a load without Kafka: %v", err)
 	}

@@ -105,7 +105,7 @@ func (s *apps) close() {
 }
 
 // appNamed finds a program that app.start has started; "" is the only one.
-func appNamed(env *Env, name string) (*app.App, error) {
+func appNamed(env *ClusterEnv, name string) (*app.App, error) {
 	all := owned[apps](env)
 	all.mu.Lock()
 	defer all.mu.Unlock()
@@ -124,7 +124,7 @@ func appNamed(env *Env, name string) (*app.App, error) {
 
 // Skip says why a step with this verb is left out, or "" if it runs. Once a program's violation is certain, more
 // faults would only take time and blur its cause.
-func (e *Env) Skip(use string) string {
+func (e *ClusterEnv) Skip(use string) string {
 	if use == "app.verify" {
 		return ""
 	}
@@ -170,12 +170,12 @@ func (in AppStart) config(seed int64) app.Config {
 	}
 }
 
-func appStart(ctx context.Context, env *Env, in AppStart) (appStartOutputs, error) {
+func appStart(ctx context.Context, env *TrafficEnv, in AppStart) (appStartOutputs, error) {
 	var out appStartOutputs
 	if err := in.check(); err != nil {
 		return out, err
 	}
-	if _, err := appNamed(env, in.App); err == nil {
+	if _, err := appNamed(env.ClusterEnv, in.App); err == nil {
 		return out, fmt.Errorf("a program called %s runs already: give this one another name in app", in.App)
 	}
 	outline, err := in.Outline()
@@ -191,11 +191,11 @@ func appStart(ctx context.Context, env *Env, in AppStart) (appStartOutputs, erro
 		return out, &EnvironmentError{err}
 	}
 	if _, attached := env.Cluster.(setups.Borrowed); !attached {
-		if err := shortenInitialRebalance(ctx, env); err != nil {
+		if err := shortenInitialRebalance(ctx, env.ClusterEnv); err != nil {
 			return out, &EnvironmentError{err}
 		}
 	}
-	host, err := hostOf(env)
+	host, err := hostOf(env.ClusterEnv)
 	if err != nil {
 		return out, err
 	}
@@ -206,7 +206,7 @@ func appStart(ctx context.Context, env *Env, in AppStart) (appStartOutputs, erro
 	} else if err != nil {
 		return out, err
 	}
-	all := owned[apps](env)
+	all := owned[apps](env.ClusterEnv)
 	all.mu.Lock()
 	all.started, all.say = append(all.started, &startedApp{App: a, stopEarly: in.StopEarly, stopAtStall: in.StopAtStall}), env.Say
 	all.mu.Unlock()
@@ -231,7 +231,7 @@ func appStart(ctx context.Context, env *Env, in AppStart) (appStartOutputs, erro
 }
 
 // shortenInitialRebalance spares each run up to 6 s in which a new group would only wait for more members.
-func shortenInitialRebalance(ctx context.Context, env *Env) error {
+func shortenInitialRebalance(ctx context.Context, env *ClusterEnv) error {
 	const setting = "group.initial.rebalance.delay.ms"
 	admin, err := env.kafkaAdmin()
 	if err != nil {
@@ -248,7 +248,7 @@ func shortenInitialRebalance(ctx context.Context, env *Env) error {
 	return nil
 }
 
-func hostOf(env *Env) (app.Host, error) {
+func hostOf(env *ClusterEnv) (app.Host, error) {
 	record, err := runfile.LoadRun(env.Dir)
 	if err != nil {
 		return app.Host{}, err
@@ -268,7 +268,7 @@ func hostOf(env *Env) (app.Host, error) {
 }
 
 // outagesOf lists the disturbances of the cluster. The faults of a program are not among them: it keeps those itself.
-func outagesOf(env *Env) []effect.Fault {
+func outagesOf(env *ClusterEnv) []effect.Fault {
 	zero := time.Now().Add(-time.Duration(env.Recorder.Now()))
 	var faults []effect.Fault
 	for _, d := range env.Recorder.Snapshot().Disturbances {
@@ -286,7 +286,7 @@ func outagesOf(env *Env) []effect.Fault {
 
 // ensureTopics creates the program's topics that are missing. On an attached cluster it first refuses topics that are
 // somebody else's, and notes those that it creates, which alone are deleted afterwards.
-func ensureTopics(ctx context.Context, env *Env, in AppStart) error {
+func ensureTopics(ctx context.Context, env *TrafficEnv, in AppStart) error {
 	names := append(in.config(0).Topics(), in.Topics...)
 	names = slices.Compact(slices.Sorted(slices.Values(slices.DeleteFunc(names, func(s string) bool { return s == "" }))))
 	note := func(string, setups.TopicState) error { return nil }
@@ -296,7 +296,7 @@ func ensureTopics(ctx context.Context, env *Env, in AppStart) error {
 		if err != nil {
 			return err
 		}
-		made := owned[appTopics](env)
+		made := owned[appTopics](env.ClusterEnv)
 		foreign := slices.DeleteFunc(slices.Clone(existing), func(name string) bool {
 			_, ok := made.Load(name)
 			return ok || slices.Contains(env.Topics, name)

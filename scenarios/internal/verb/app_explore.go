@@ -91,7 +91,7 @@ func (*exploredSteps) close() {}
 // explored is a program whose faults are recorded as steps. It implements app.Subject.
 type explored struct {
 	*app.App
-	env *Env
+	env *ClusterEnv
 }
 
 func (p explored) IsHalted() bool { return p.env.Skip("app.explore") != "" }
@@ -111,7 +111,7 @@ func (p explored) Inject(ctx context.Context, f intercept.Fault) (o intercept.Ou
 // startCounted is how much of the program's startup counts as run time, so that a long build leaves time for faults.
 const startCounted = 20 * time.Second
 
-func explorerOf(env *Env, a *app.App) (*app.Explorer, error) {
+func explorerOf(env *ClusterEnv, a *app.App) (*app.Explorer, error) {
 	record, err := runfile.LoadRun(env.Dir)
 	if err != nil {
 		return nil, err
@@ -132,7 +132,7 @@ func checkFaultNames(names []string) error {
 	return nil
 }
 
-func appExplore(ctx context.Context, env *Env, in appExploreInputs) (appExploreOutputs, error) {
+func appExplore(ctx context.Context, env *ClusterEnv, in appExploreInputs) (appExploreOutputs, error) {
 	a, err := appNamed(env, in.App)
 	if err != nil {
 		return appExploreOutputs{}, err
@@ -161,7 +161,7 @@ func kindsOf(cases []intercept.Case) []string {
 	return xslices.Map(cases, func(c intercept.Case) string { return string(c.Kind) })
 }
 
-func appCoverage(_ context.Context, env *Env, in appInputs) (appCoverageOutputs, error) {
+func appCoverage(_ context.Context, env *ClusterEnv, in appInputs) (appCoverageOutputs, error) {
 	a, err := appNamed(env, in.App)
 	if err != nil {
 		return appCoverageOutputs{}, err

@@ -15,7 +15,7 @@ import (
 
 // resetOf returns what makes the cluster new for another run of a program, or nil where there will be none. That
 // deletes no topic which is there now.
-func resetOf(ctx context.Context, env *Env, in AppStart) (func(context.Context, []string, []string) error, error) {
+func resetOf(ctx context.Context, env *TrafficEnv, in AppStart) (func(context.Context, []string, []string) error, error) {
 	if effect.Expectation(in.Expect) != effect.SameResult {
 		return nil, nil
 	}
@@ -37,7 +37,7 @@ func resetOf(ctx context.Context, env *Env, in AppStart) (func(context.Context, 
 			"leave it to app.start", in.config(0).Topics()[i])
 	}
 	return func(ctx context.Context, topics, groups []string) error {
-		if err := deleteTraces(ctx, env, slices.DeleteFunc(topics, before.Has), groups); err != nil {
+		if err := deleteTraces(ctx, env.ClusterEnv, slices.DeleteFunc(topics, before.Has), groups); err != nil {
 			return &EnvironmentError{err}
 		}
 		return ensureTopics(ctx, env, in)
@@ -45,7 +45,7 @@ func resetOf(ctx context.Context, env *Env, in AppStart) (func(context.Context, 
 }
 
 // deleteTraces deletes topics and groups of a program that has ended.
-func deleteTraces(ctx context.Context, env *Env, topics, groups []string) error {
+func deleteTraces(ctx context.Context, env *ClusterEnv, topics, groups []string) error {
 	admin, err := env.kafkaAdmin()
 	if err != nil {
 		return err

@@ -30,7 +30,7 @@ func init() {
 	}, appTopUp, nil)
 }
 
-func appTopUp(ctx context.Context, env *Env, in appTopUpInputs) (appTopUpOutputs, error) {
+func appTopUp(ctx context.Context, env *ClusterEnv, in appTopUpInputs) (appTopUpOutputs, error) {
 	a, err := appNamed(env, in.App)
 	if err != nil {
 		return appTopUpOutputs{}, err

@@ -87,8 +87,8 @@ func init() {
 	}, appVerify, nil)
 }
 
-func strikeApp(kind intercept.Kind) func(context.Context, *Env, appCopyInputs) (appCopyOutputs, error) {
-	return func(ctx context.Context, env *Env, in appCopyInputs) (appCopyOutputs, error) {
+func strikeApp(kind intercept.Kind) func(context.Context, *ClusterEnv, appCopyInputs) (appCopyOutputs, error) {
+	return func(ctx context.Context, env *ClusterEnv, in appCopyInputs) (appCopyOutputs, error) {
 		a, err := appNamed(env, in.App)
 		if err != nil {
 			return appCopyOutputs{}, err
@@ -102,7 +102,7 @@ func strikeApp(kind intercept.Kind) func(context.Context, *Env, appCopyInputs) (
 	}
 }
 
-func appWait(ctx context.Context, env *Env, in appInputs) (appWaitOutputs, error) {
+func appWait(ctx context.Context, env *ClusterEnv, in appInputs) (appWaitOutputs, error) {
 	a, err := appNamed(env, in.App)
 	if err != nil {
 		return appWaitOutputs{}, err
@@ -112,8 +112,8 @@ func appWait(ctx context.Context, env *Env, in appInputs) (appWaitOutputs, error
 	return appWaitOutputs{Recovered: err == nil && a.Halted() == "", Inputs: int64(inputs), Outputs: int64(outputs)}, err
 }
 
-func appVerify(ctx context.Context, env *Env, in appInputs) (appVerifyOutputs, error) {
-	a, err := appNamed(env, in.App)
+func appVerify(ctx context.Context, env *ProcessEnv, in appInputs) (appVerifyOutputs, error) {
+	a, err := appNamed(env.ClusterEnv, in.App)
 	if err != nil {
 		return appVerifyOutputs{}, err
 	}
@@ -125,25 +125,25 @@ func appVerify(ctx context.Context, env *Env, in appInputs) (appVerifyOutputs, e
 	if err != nil {
 		return appVerifyOutputs{}, err
 	}
-	all := owned[apps](env)
+	all := owned[apps](env.ClusterEnv)
 	all.mu.Lock()
 	for _, started := range all.started {
 		started.verified = started.verified || started.App == a && a.Halted() != ""
 	}
 	all.mu.Unlock()
-	if err := env.writeEvidence(stepOf(ctx), result.Evidence); err != nil {
+	if err := writeEvidence(env.ClusterEnv, stepOf(ctx), result.Evidence); err != nil {
 		return appVerifyOutputs{}, &EnvironmentError{fmt.Errorf("write the evidence: %w", err)}
 	}
 	return verifyOutputsOf(result, cutShort), nil
 }
 
-func (e *Env) writeEvidence(step string, evidence *effect.Evidence) error {
-	path := filepath.Join(e.Dir, effect.FileName(step))
+func writeEvidence(env *ClusterEnv, step string, evidence *effect.Evidence) error {
+	path := filepath.Join(env.Dir, effect.FileName(step))
 	return atomicfile.Fill(path, 0o600, func(f *os.File) error { return evidence.Encode(f) })
 }
 
 // KeepFindings writes the evidence of what is certain about the programs of a run that has ended before app.verify.
-func (e *Env) KeepFindings(ctx context.Context) {
+func (e *ClusterEnv) KeepFindings(ctx context.Context) {
 	all := owned[apps](e)
 	all.mu.Lock()
 	started := slices.Clone(all.started)
@@ -153,7 +153,7 @@ func (e *Env) KeepFindings(ctx context.Context) {
 		if evidence == nil {
 			continue
 		}
-		if err := e.writeEvidence(effect.CutShortStep+a.Name(), evidence); err != nil {
+		if err := writeEvidence(e, effect.CutShortStep+a.Name(), evidence); err != nil {
 			e.Say(fmt.Sprintf("write what was found about %s: %v", a.Name(), err))
 		}
 	}

@@ -45,7 +45,7 @@ type produced struct {
 // applicationCounts is how the applications fared.
 type applicationCounts struct{ written, displaced, read, misread int64 }
 
-func startApplications(ctx context.Context, env *Env, m *backup.Manifest, topic, group string) (*applications, error) {
+func startApplications(ctx context.Context, env *ClusterEnv, m *backup.Manifest, topic, group string) (*applications, error) {
 	at := slices.IndexFunc(m.Topics, func(t backup.Topic) bool { return t.KafkaName == topic })
 	of := slices.IndexFunc(m.Groups, func(g backup.Group) bool { return g.Name == group })
 	if at < 0 || of < 0 {

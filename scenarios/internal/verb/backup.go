@@ -94,7 +94,7 @@ func init() {
 	}, groupPosition, nil)
 }
 
-func wipe(ctx context.Context, env *Env, in wipeInputs) (wipeOutputs, error) {
+func wipe(ctx context.Context, env *ProcessEnv, in wipeInputs) (wipeOutputs, error) {
 	wiper, ok := setups.As[setups.Wiper](env.Cluster)
 	if !ok {
 		return wipeOutputs{}, &EnvironmentError{errors.New("this setup cannot delete the data of a broker")}
@@ -117,17 +117,17 @@ func wipe(ctx context.Context, env *Env, in wipeInputs) (wipeOutputs, error) {
 	return out, nil
 }
 
-// backups calls do with what backups need, and a store in the run's directory.
-func (e *Env) backups(do func(backup.Options) error) error {
-	store, err := backup.Open(filepath.Join(e.Dir, "backups"))
+// withBackups calls do with what backups need, and a store in the run's directory.
+func withBackups(env *ClusterEnv, do func(backup.Options) error) error {
+	store, err := backup.Open(filepath.Join(env.Dir, "backups"))
 	if err != nil {
 		return err
 	}
-	admin, err := e.Admin()
+	admin, err := env.Admin()
 	if err != nil {
 		return err
 	}
-	client, err := e.kafka("")
+	client, err := env.kafka("")
 	if err != nil {
 		return err
 	}
@@ -135,8 +135,8 @@ func (e *Env) backups(do func(backup.Options) error) error {
 	return do(backup.Options{Admin: admin, Kafka: client, Store: store})
 }
 
-func createBackup(ctx context.Context, env *Env, _ none) (out backupOutputs, err error) {
-	err = env.backups(func(with backup.Options) error {
+func createBackup(ctx context.Context, env *ClusterEnv, _ none) (out backupOutputs, err error) {
+	err = withBackups(env, func(with backup.Options) error {
 		began, start := env.Recorder.Now(), time.Now()
 		made, err := backup.Create(ctx, with, nil)
 		if err != nil {
@@ -165,8 +165,8 @@ func createBackup(ctx context.Context, env *Env, _ none) (out backupOutputs, err
 	return out, err
 }
 
-func restoreBackup(ctx context.Context, env *Env, in restoreInputs) (out restoreOutputs, err error) {
-	err = env.backups(func(with backup.Options) error {
+func restoreBackup(ctx context.Context, env *ClusterEnv, in restoreInputs) (out restoreOutputs, err error) {
+	err = withBackups(env, func(with backup.Options) error {
 		start := time.Now()
 		m, err := backup.LoadToRestore(ctx, with.Store, "latest")
 		if err != nil {
@@ -193,7 +193,7 @@ func restoreBackup(ctx context.Context, env *Env, in restoreInputs) (out restore
 	return out, err
 }
 
-func groupPosition(ctx context.Context, env *Env, in positionInputs) (out positionOutputs, err error) {
+func groupPosition(ctx context.Context, env *TrafficEnv, in positionInputs) (out positionOutputs, err error) {
 	admin, err := env.kafkaAdmin()
 	if err != nil {
 		return out, err
@@ -210,7 +210,7 @@ func groupPosition(ctx context.Context, env *Env, in positionInputs) (out positi
 			middle.AddOffset(o.Topic, o.Partition, o.Offset/2, -1)
 			offsets[history.Slot{Topic: o.Topic, Partition: o.Partition}] = o.Offset / 2
 		})
-		own := env.beginReset(ctx, func(id string) bool { return id == in.Group })
+		own := beginReset(ctx, env, func(id string) bool { return id == in.Group })
 		if err := admin.CommitAllOffsets(ctx, in.Group, middle); err != nil {
 			return out, fmt.Errorf("commit for group %s: %w", in.Group, err)
 		}

@@ -29,7 +29,7 @@ func init() {
 	}, limitBandwidth, nil)
 }
 
-func limitBandwidth(_ context.Context, env *Env, in bandwidthInputs) (none, error) {
+func limitBandwidth(_ context.Context, env *ClusterEnv, in bandwidthInputs) (none, error) {
 	limiter, ok := setups.As[setups.BandwidthLimiter](env.Cluster)
 	if !ok {
 		return none{}, &EnvironmentError{errors.New("this setup cannot limit a broker's link: use the setup process")}

@@ -90,7 +90,7 @@ func init() {
 		command: "ister admin brokers unload {node_id} --wait",
 		note:    "{certificate}",
 		done:    outcomes{waited(isTrue("drained", "certificate", "empty", "leaders", "replicas"))},
-	}, unload, func(ctx context.Context, env *Env, in nodeInputs, before unloadOutputs) (unloadOutputs, error) {
+	}, unload, func(ctx context.Context, env *ClusterEnv, in nodeInputs, before unloadOutputs) (unloadOutputs, error) {
 		return before, certificate(ctx, env, in.NodeID, &before)
 	})
 	define(meta{
@@ -116,7 +116,7 @@ func init() {
 
 func stateName(s adminv1.Node_State) string { return strings.ToLower(s.String()) }
 
-func activate(ctx context.Context, env *Env, in activateInputs) (activateOutputs, error) {
+func activate(ctx context.Context, env *ClusterEnv, in activateInputs) (activateOutputs, error) {
 	var out activateOutputs
 	call := func(admin *client.Client) error {
 		answer, err := admin.Brokers.Activate(ctx, &adminv1.ActivateRequest{BrokerId: int32(in.NodeID), Reason: in.Reason})
@@ -127,9 +127,9 @@ func activate(ctx context.Context, env *Env, in activateInputs) (activateOutputs
 		return nil
 	}
 	err := ops.Cluster{Tell: env.Say}.Until(ctx, "", func() (bool, string, error) {
-		err := env.insist(ctx, ops.Passing, call)
+		err := insist(ctx, env, ops.Passing, call)
 		// A node that was admitted a moment ago is refused until it has registered. Other conflicts last.
-		if client.IsReason(err, "NODE_STATE_CONFLICT") && env.joining(ctx, in.NodeID) {
+		if client.IsReason(err, "NODE_STATE_CONFLICT") && isJoining(ctx, env, in.NodeID) {
 			return false, "waiting: " + err.Error(), nil
 		}
 		return true, "", err
@@ -137,18 +137,18 @@ func activate(ctx context.Context, env *Env, in activateInputs) (activateOutputs
 	return out, err
 }
 
-// joining reports that a node was admitted and has not been activated yet.
-func (e *Env) joining(ctx context.Context, id int64) bool {
-	b, err := e.listedNode(ctx, id)
+// isJoining reports that a node was admitted and has not been activated yet.
+func isJoining(ctx context.Context, env *ClusterEnv, id int64) bool {
+	b, err := listedNode(ctx, env, id)
 	return err == nil && b != nil && b.GetState() == adminv1.Node_JOINING
 }
 
-// finish waits for an operation, which was requested at asked, and returns how it ended.
-func (e *Env) finish(ctx context.Context, asked time.Time, op *adminv1.Operation) (*adminv1.Operation, string, error) {
+// awaitOperation waits for an operation, which was requested at asked, and returns how it ended.
+func awaitOperation(ctx context.Context, env *ClusterEnv, asked time.Time, op *adminv1.Operation) (*adminv1.Operation, string, error) {
 	if op.GetOperationId() != 0 {
 		underWay(ctx)
 	}
-	admin, err := e.Admin()
+	admin, err := env.Admin()
 	if err == nil {
 		op, err = ops.Cluster{Client: admin}.Finish(ctx, op)
 		operationEnded(ctx, asked, op)
@@ -163,14 +163,14 @@ func stateOf(op *adminv1.Operation) string {
 	return strings.ToLower(op.GetState().String())
 }
 
-func unload(ctx context.Context, env *Env, in nodeInputs) (unloadOutputs, error) {
+func unload(ctx context.Context, env *ClusterEnv, in nodeInputs) (unloadOutputs, error) {
 	admin, err := env.Admin()
 	if err != nil {
 		return unloadOutputs{}, err
 	}
 	start := time.Now()
 	follow := func(op *adminv1.Operation) (*adminv1.Operation, error) {
-		op, _, err := env.finish(ctx, start, op)
+		op, _, err := awaitOperation(ctx, env, start, op)
 		return op, err
 	}
 	answer, err := ops.Cluster{Client: admin, Follow: follow}.Drain(ctx, int32(in.NodeID))
@@ -185,7 +185,7 @@ func unload(ctx context.Context, env *Env, in nodeInputs) (unloadOutputs, error)
 }
 
 // certificate reads the drain certificate of a broker into out.
-func certificate(ctx context.Context, env *Env, id int64, out *unloadOutputs) error {
+func certificate(ctx context.Context, env *ClusterEnv, id int64, out *unloadOutputs) error {
 	admin, err := env.Admin()
 	if err != nil {
 		return err
@@ -208,7 +208,7 @@ func (out *unloadOutputs) certify(c *adminv1.DrainCertificate) {
 // restarted may still be catching up.
 const catchUpPatience = 15 * time.Second
 
-func rebalance(ctx context.Context, env *Env, in rebalanceInputs) (out rebalanceOutputs, err error) {
+func rebalance(ctx context.Context, env *ClusterEnv, in rebalanceInputs) (out rebalanceOutputs, err error) {
 	start := time.Now()
 	err = poll(ctx, time.Second, func() (bool, string, error) {
 		out, err = rebalanceOnce(ctx, env, in)
@@ -221,9 +221,9 @@ func rebalance(ctx context.Context, env *Env, in rebalanceInputs) (out rebalance
 	return out, err
 }
 
-func rebalanceOnce(ctx context.Context, env *Env, in rebalanceInputs) (rebalanceOutputs, error) {
+func rebalanceOnce(ctx context.Context, env *ClusterEnv, in rebalanceInputs) (rebalanceOutputs, error) {
 	start := time.Now()
-	planned, answer, err := env.rebalance(ctx, &adminv1.RebalanceRequest{MaxMoves: int32(in.MaxMoves)})
+	planned, answer, err := requestRebalance(ctx, env, &adminv1.RebalanceRequest{MaxMoves: int32(in.MaxMoves)})
 	if err != nil {
 		return rebalanceOutputs{}, err
 	}
@@ -232,21 +232,21 @@ func rebalanceOnce(ctx context.Context, env *Env, in rebalanceInputs) (rebalance
 		Operation: int64(operation.GetOperationId()), Moves: planned.Moves, ReplicaMoves: planned.ReplicaMoves, LeaderMoves: planned.LeaderMoves,
 		Before: planned.Before, After: planned.After,
 	}
-	_, out.State, err = env.finish(ctx, start, operation)
+	_, out.State, err = awaitOperation(ctx, env, start, operation)
 	out.TookMS = since(start)
 	return out, cmp.Or(err, ops.RebalanceResult(answer.GetPlan()).Err())
 }
 
-func planRebalance(ctx context.Context, env *Env, in rebalanceInputs) (planOutputs, error) {
-	planned, _, err := env.rebalance(ctx, &adminv1.RebalanceRequest{DryRun: true, MaxMoves: int32(in.MaxMoves)})
+func planRebalance(ctx context.Context, env *ClusterEnv, in rebalanceInputs) (planOutputs, error) {
+	planned, _, err := requestRebalance(ctx, env, &adminv1.RebalanceRequest{DryRun: true, MaxMoves: int32(in.MaxMoves)})
 	return planned, err
 }
 
-// rebalance asks for a rebalance and returns its plan, and the whole answer.
-func (e *Env) rebalance(
-	ctx context.Context, request *adminv1.RebalanceRequest,
+// requestRebalance asks for a rebalance and returns its plan, and the whole answer.
+func requestRebalance(
+	ctx context.Context, env *ClusterEnv, request *adminv1.RebalanceRequest,
 ) (planOutputs, *adminv1.RebalanceResponse, error) {
-	admin, err := e.Admin()
+	admin, err := env.Admin()
 	if err != nil {
 		return planOutputs{}, nil, err
 	}
@@ -256,41 +256,41 @@ func (e *Env) rebalance(
 	}
 	plan := answer.GetPlan()
 	if !request.GetDryRun() {
-		e.sayWarnings(plan.GetFindings())
+		sayWarnings(env, plan.GetFindings())
 	}
 	return planOutputs{
 		Moves: int64(len(plan.GetMoves())), ReplicaMoves: int64(plan.GetReplicaMoves()), LeaderMoves: int64(plan.GetLeaderMoves()),
-		Before: e.leaderVector(plan.GetBefore()), After: e.leaderVector(plan.GetAfter()),
+		Before: leaderVector(env, plan.GetBefore()), After: leaderVector(env, plan.GetAfter()),
 	}, answer, nil
 }
 
-func (e *Env) leaderVector(b *adminv1.Balance) string {
-	return e.vector(b, func(l *adminv1.Load) int32 { return l.GetLeaders() })
+func leaderVector(env *ClusterEnv, b *adminv1.Balance) string {
+	return balanceVector(env, b, func(l *adminv1.Load) int32 { return l.GetLeaders() })
 }
 
-// vector is "b1 3, b2 3, b3 3, b4 3".
-func (e *Env) vector(b *adminv1.Balance, count func(*adminv1.Load) int32) string {
+// balanceVector is "b1 3, b2 3, b3 3, b4 3".
+func balanceVector(env *ClusterEnv, b *adminv1.Balance, count func(*adminv1.Load) int32) string {
 	var parts []string
 	for _, l := range b.GetBrokers() {
-		parts = append(parts, fmt.Sprintf("%s %d", e.label(int64(l.GetBrokerId())), count(l)))
+		parts = append(parts, fmt.Sprintf("%s %d", env.label(int64(l.GetBrokerId())), count(l)))
 	}
 	sort.Strings(parts)
 	return strings.Join(parts, ", ")
 }
 
-func balance(ctx context.Context, env *Env, admin *client.Client, _ none) (balanceOutputs, error) {
+func balance(ctx context.Context, env *ClusterEnv, admin *client.Client, _ none) (balanceOutputs, error) {
 	answer, err := admin.Brokers.GetBalance(ctx, &adminv1.GetBalanceRequest{})
 	if err != nil {
 		return balanceOutputs{}, fmt.Errorf("balance: %w", err)
 	}
 	b := answer.GetBalance()
 	out := balanceOutputs{
-		Vector: env.leaderVector(b), Replicas: env.vector(b, func(l *adminv1.Load) int32 { return l.GetReplicas() }),
+		Vector: leaderVector(env, b), Replicas: balanceVector(env, b, func(l *adminv1.Load) int32 { return l.GetReplicas() }),
 		Leaders: int64(b.GetLeaders()), Brokers: int64(b.GetBrokerCount()),
 	}
 	out.OwnVector = "unknown"
 	if own, isKnown := CensusOf(env).leaders(ctx); isKnown {
-		out.OwnVector = env.vector(b, func(l *adminv1.Load) int32 { return own[l.GetBrokerId()] })
+		out.OwnVector = balanceVector(env, b, func(l *adminv1.Load) int32 { return own[l.GetBrokerId()] })
 	}
 	if cv := b.GetCoefficientOfVariation(); cv != nil {
 		out.CV = &cv.Value

@@ -22,7 +22,7 @@ func (c crowded) Start(ctx context.Context, name string) (*setups.Exit, error) {
 }
 
 func TestBrokerThatNeverBeganHasNotRefusedToServe(t *testing.T) {
-	out, err := brokerRestart(t.Context(), &Env{Cluster: crowded{}}, restartInputs{Broker: "b1"})
+	out, err := brokerRestart(t.Context(), NewEnv(Config{Cluster: crowded{}}).Faults, restartInputs{Broker: "b1"})
 	if _, ok := errors.AsType[*EnvironmentError](err); !ok {
 		t.Errorf("got %+v, %v, want an error of the environment", out, err)
 	}
@@ -38,11 +38,11 @@ func (crashing) Stop(context.Context, string, time.Duration) (setups.Exit, error
 }
 
 func TestBrokerThatCrashesWhenItIsStoppedIsNoticed(t *testing.T) {
-	env := &Env{Cluster: crashing{}, Dir: t.TempDir()}
-	if err := env.shutDown(t.Context(), []string{"b1"}); err == nil || !strings.Contains(err.Error(), "exit code 2") {
+	env := NewEnv(Config{Cluster: crashing{}, Dir: t.TempDir()})
+	if err := env.Processes.shutDown(t.Context(), []string{"b1"}); err == nil || !strings.Contains(err.Error(), "exit code 2") {
 		t.Errorf("before a restart: %v", err)
 	}
-	if out, err := clusterStop(t.Context(), env, wholeStopInputs{}); err != nil || out.Unclean != 1 {
+	if out, err := clusterStop(t.Context(), env.Processes, wholeStopInputs{}); err != nil || out.Unclean != 1 {
 		t.Errorf("cluster.stop: %+v, %v", out, err)
 	}
 }

@@ -30,7 +30,7 @@ func init() {
 
 // captureState asks everything and keeps what answers: a cluster in trouble may
 // answer in part. It fails only when nothing could be kept.
-func captureState(ctx context.Context, env *Env, _ none) (captureOutputs, error) {
+func captureState(ctx context.Context, env *ClusterEnv, _ none) (captureOutputs, error) {
 	env.mu.Lock()
 	env.captures++
 	out := captureOutputs{Directory: filepath.Join("capture", fmt.Sprint(env.captures))}
@@ -83,7 +83,7 @@ func captureState(ctx context.Context, env *Env, _ none) (captureOutputs, error)
 }
 
 // captureOnKafka keeps what the Kafka protocol tells of brokers and topics.
-func captureOnKafka(ctx context.Context, env *Env, dir string, out captureOutputs) (captureOutputs, error) {
+func captureOnKafka(ctx context.Context, env *ClusterEnv, dir string, out captureOutputs) (captureOutputs, error) {
 	admin, err := env.kafkaAdmin()
 	if err != nil {
 		return out, err

@@ -26,10 +26,10 @@ const (
 )
 
 // Census asks a cluster where the partitions of its users' topics are.
-type Census struct{ env *Env }
+type Census struct{ env *ClusterEnv }
 
 // CensusOf is for the cluster of a run.
-func CensusOf(env *Env) Census { return Census{env} }
+func CensusOf(env *ClusterEnv) Census { return Census{env} }
 
 // topics lists those that are not internal: all, or with a node id those that have a replica there.
 func (c Census) topics(ctx context.Context, node int64) (topics []*adminv1.Topic, isKnown bool) {
@@ -57,7 +57,7 @@ func (c Census) leaders(ctx context.Context) (counts map[int32]int32, isKnown bo
 			counts[t.GetLeaders()[0]] += t.GetPartitionCount() - t.GetOfflinePartitions()
 			continue
 		}
-		layout, err := c.env.layoutOf(ctx, t.GetName())
+		layout, err := layoutOf(ctx, c.env, t.GetName())
 		if err != nil {
 			return nil, false
 		}
@@ -142,7 +142,7 @@ func (c Census) layoutsOfRun(ctx context.Context) (map[string]topicLayout, error
 	if len(c.env.Topics) == 0 {
 		return nil, nil
 	}
-	bootstrap := c.env.withVerdictLogin(c.env.bootstrap())
+	bootstrap := withVerdictLogin(c.env, c.env.bootstrap())
 	kafka, err := kgo.NewClient(append(bootstrap.Options(), kgo.ClientID("ister-scenario"))...)
 	if err != nil {
 		return nil, err

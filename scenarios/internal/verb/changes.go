@@ -94,11 +94,11 @@ type Changes struct {
 var errChangesHidden = errors.New("the cluster does not list its changes")
 
 // AwaitChanges waits until the cluster has finished the changes that began during the run. It looks at least once.
-func (e *Env) AwaitChanges(ctx context.Context, within time.Duration) (out Changes) {
+func (e *ChangeEnv) AwaitChanges(ctx context.Context, within time.Duration) (out Changes) {
 	deadline := time.Now().Add(within)
 	answered := time.Now()
 	for wasTold := false; ; {
-		live, err := e.liveChanges(ctx)
+		live, err := liveChanges(ctx, e.ClusterEnv)
 		live, out.Earlier = e.changes.sort(live)
 		out.IsMoving = slices.ContainsFunc(live, func(c change) bool { return c.isMoving })
 		out.IsHidden = errors.Is(err, errChangesHidden)
@@ -123,13 +123,13 @@ func (e *Env) AwaitChanges(ctx context.Context, within time.Duration) (out Chang
 	}
 }
 
-func (e *Env) liveChanges(ctx context.Context) ([]change, error) {
+func liveChanges(ctx context.Context, env *ClusterEnv) ([]change, error) {
 	ctx, cancel := context.WithTimeout(ctx, clusterLookMax)
 	defer cancel()
-	if e.kafkaOnly() {
-		return e.reassignments(ctx)
+	if env.kafkaOnly() {
+		return reassignments(ctx, env)
 	}
-	admin, done, err := e.verdictAdmin()
+	admin, done, err := env.verdictAdmin()
 	if err != nil {
 		return nil, err
 	}
@@ -177,8 +177,8 @@ func operationsAndGoals(ctx context.Context, admin *client.Client) (live []chang
 	return live, nil
 }
 
-func (e *Env) reassignments(ctx context.Context) (live []change, _ error) {
-	kafka, err := kgo.NewClient(append(e.bootstrap().Options(), kgo.ClientID("ister-scenario"))...)
+func reassignments(ctx context.Context, env *ClusterEnv) (live []change, _ error) {
+	kafka, err := kgo.NewClient(append(env.bootstrap().Options(), kgo.ClientID("ister-scenario"))...)
 	if err != nil {
 		return nil, err
 	}

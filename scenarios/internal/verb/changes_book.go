@@ -26,12 +26,12 @@ type changeBook struct {
 }
 
 // noteOwnersChanges remembers what a borrowed cluster was doing before the run, which is not the run's to wait for.
-func (e *Env) noteOwnersChanges(ctx context.Context) {
+func (e *ChangeEnv) noteOwnersChanges(ctx context.Context) {
 	if _, isBorrowed := e.Cluster.(setups.Borrowed); !isBorrowed {
 		return
 	}
-	live, _ := e.liveChanges(ctx) // Without an answer, every change counts as the run's.
-	all, err := e.allOperations(ctx)
+	live, _ := liveChanges(ctx, e.ClusterEnv) // Without an answer, every change counts as the run's.
+	all, err := allOperations(ctx, e.ClusterEnv)
 	book := &e.changes
 	book.mu.Lock()
 	defer book.mu.Unlock()
@@ -88,16 +88,16 @@ type Abandoned struct {
 }
 
 // Abandoned lists such changes. It follows AwaitChanges.
-func (e *Env) Abandoned(ctx context.Context) ([]Abandoned, error) {
+func (e *ChangeEnv) Abandoned(ctx context.Context) ([]Abandoned, error) {
 	book := &e.changes
 	book.mu.Lock()
 	awaited := book.awaited
 	book.awaited = nil
 	book.mu.Unlock()
 	if e.kafkaOnly() {
-		return e.cancelledReassignments(ctx, awaited)
+		return cancelledReassignments(ctx, e.ClusterEnv, awaited)
 	}
-	all, err := e.allOperations(ctx)
+	all, err := allOperations(ctx, e.ClusterEnv)
 	book.mu.Lock()
 	defer book.mu.Unlock()
 	var found []Abandoned
@@ -138,11 +138,11 @@ func isAbandoned(op *adminv1.Operation, all []*adminv1.Operation) bool {
 }
 
 // allOperations includes those that have ended, as far as the cluster remembers them. Only Ister has any.
-func (e *Env) allOperations(ctx context.Context) ([]*adminv1.Operation, error) {
-	if e.kafkaOnly() {
+func allOperations(ctx context.Context, env *ClusterEnv) ([]*adminv1.Operation, error) {
+	if env.kafkaOnly() {
 		return nil, nil
 	}
-	admin, done, err := e.verdictAdmin()
+	admin, done, err := env.verdictAdmin()
 	if err != nil {
 		return nil, err
 	}
@@ -155,11 +155,11 @@ func (e *Env) allOperations(ctx context.Context) ([]*adminv1.Operation, error) {
 
 // cancelledReassignments finds the partitions that lack a replica which was being added. Kafka lists no reassignment
 // that has ended.
-func (e *Env) cancelledReassignments(ctx context.Context, awaited map[string]change) (found []Abandoned, _ error) {
+func cancelledReassignments(ctx context.Context, env *ClusterEnv, awaited map[string]change) (found []Abandoned, _ error) {
 	if len(awaited) == 0 {
 		return nil, nil
 	}
-	admin, err := e.kafkaAdmin()
+	admin, err := env.kafkaAdmin()
 	if err != nil {
 		return nil, err
 	}

@@ -66,7 +66,7 @@ func chaosKill(ctx context.Context, env *Env, in killInputs) (killOutputs, error
 
 // victimOf finds the broker that has a role now. A follower is a broker that is
 // neither the topic's leader nor the controller, where there is one.
-func victimOf(ctx context.Context, env *Env, topic, role string) (string, string, error) {
+func victimOf(ctx context.Context, env *ClusterEnv, topic, role string) (string, string, error) {
 	now, err := status(ctx, env, none{})
 	if err != nil {
 		return "", "", err
@@ -100,18 +100,18 @@ func victimOf(ctx context.Context, env *Env, topic, role string) (string, string
 func killRound(ctx context.Context, env *Env, in killInputs, round int64, role string, down time.Duration, out *killOutputs) error {
 	ctx, cancel := context.WithTimeout(ctx, in.Within)
 	defer cancel()
-	l, err := env.load(in.Load)
+	l, err := env.Traffic.load(in.Load)
 	if err != nil {
 		return err
 	}
-	victim, described, err := victimOf(ctx, env, in.Topic, role)
+	victim, described, err := victimOf(ctx, env.ClusterEnv, in.Topic, role)
 	if err != nil {
 		return err
 	}
 	handle := env.Recorder.BeginDisturbance(fmt.Sprintf("%s#%d", stepOf(ctx), round), "chaos.kill", victim+" ("+described+")")
 	start := env.Recorder.Now()
 	var healing time.Time
-	err = env.suffer(ctx, nemesis.Named(nemesis.Kill), victim, func() error {
+	err = withFault(ctx, env, nemesis.Named(nemesis.Kill), victim, func() error {
 		if err := l.WaitMore(ctx, in.Acks); err != nil {
 			return fmt.Errorf("writing did not go on after the kill of %s (%s): %w", victim, described, err)
 		}
@@ -122,12 +122,12 @@ func killRound(ctx context.Context, env *Env, in killInputs, round int64, role s
 	if err != nil {
 		return err
 	}
-	if err := inSync(ctx, env); err != nil {
+	if err := inSync(ctx, env.ClusterEnv); err != nil {
 		return fmt.Errorf("after the restart of %s (%s): %w", victim, described, err)
 	}
 	env.Recorder.EndDisturbance(handle)
 	heal := since(healing)
-	w, err := env.observe(ctx, in.Load, window{start: start, end: env.Recorder.Now(), within: in.Within})
+	w, err := observeWindow(ctx, env.Traffic, in.Load, window{start: start, end: env.Recorder.Now(), within: in.Within})
 	if err != nil {
 		return err
 	}
@@ -158,7 +158,7 @@ func killRound(ctx context.Context, env *Env, in killInputs, round int64, role s
 
 // inSync waits until every broker is active and alive, and every partition has a
 // leader and all its replicas in sync.
-func inSync(ctx context.Context, env *Env) error {
+func inSync(ctx context.Context, env *ClusterEnv) error {
 	return pollStatus(ctx, env, settled)
 }
 

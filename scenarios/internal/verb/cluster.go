@@ -182,21 +182,21 @@ func clusterStart(ctx context.Context, env *Env, in startInputs) (startOutputs, 
 		return startOutputs{}, &EnvironmentError{fmt.Errorf("expected a cluster of %d brokers, which the scenario counts, observed %d; nothing was changed; attach to one of that size", want, len(brokers))}
 	}
 	if env.TLS != nil && !isBorrowed {
-		if err := env.requireLogins(ctx); err != nil {
+		if err := requireLogins(ctx, env.ClusterEnv); err != nil {
 			return startOutputs{}, &EnvironmentError{fmt.Errorf("have clients log in: %w", err)}
 		}
 	}
 	if isBorrowed {
-		if err := nothingInTheWay(ctx, env, borrowed); err != nil {
+		if err := nothingInTheWay(ctx, env.ClusterEnv, borrowed); err != nil {
 			return startOutputs{}, &EnvironmentError{err}
 		}
 	}
-	if err := env.alterSettings(ctx, "", live); err != nil {
+	if err := alterSettings(ctx, env.ClusterEnv, "", live); err != nil {
 		return startOutputs{}, err
 	}
 	out := startOutputs{Count: int64(len(brokers)), TookMS: since(start)}
 	if env.kafkaOnly() {
-		out.NodeIDs, err = idsOnKafka(ctx, env, brokers)
+		out.NodeIDs, err = idsOnKafka(ctx, env.ClusterEnv, brokers)
 	}
 	for _, b := range brokers {
 		if !env.kafkaOnly() && err == nil {
@@ -212,16 +212,16 @@ func clusterStart(ctx context.Context, env *Env, in startInputs) (startOutputs, 
 	if n := len(out.Names); n > 0 {
 		out.First, out.Middle, out.Last = out.Names[0], out.Names[n/2], out.Names[n-1]
 	}
-	env.noteRemoteBrokers(ctx)
-	env.noteOwnersChanges(ctx)
-	env.noteOwnersForks(ctx)
+	env.Processes.noteRemoteBrokers(ctx)
+	env.Changes.noteOwnersChanges(ctx)
+	env.Changes.noteOwnersForks(ctx)
 	env.hasStarted = true
 	return out, nil
 }
 
 // nothingInTheWay refuses a cluster that has topics of the names that the run
 // uses: it could neither tell its records from others, nor delete only its own.
-func nothingInTheWay(ctx context.Context, env *Env, cluster setups.Borrowed) error {
+func nothingInTheWay(ctx context.Context, env *ClusterEnv, cluster setups.Borrowed) error {
 	there, err := cluster.Existing(ctx, env.Topics)
 	if err != nil {
 		return err
@@ -237,7 +237,7 @@ func nothingInTheWay(ctx context.Context, env *Env, cluster setups.Borrowed) err
 		strings.Join(there, ", "), more)
 }
 
-func addNode(ctx context.Context, env *Env, in addNodeInputs) (addNodeOutputs, error) {
+func addNode(ctx context.Context, env *ClusterEnv, in addNodeInputs) (addNodeOutputs, error) {
 	// The controller calls the node, so it gets the address that brokers reach.
 	address := in.Address
 	for _, b := range env.Cluster.Brokers() {
@@ -251,7 +251,7 @@ func addNode(ctx context.Context, env *Env, in addNodeInputs) (addNodeOutputs, e
 	if address != in.Address {
 		passing = []string{"NODE_UNREACHABLE"}
 	}
-	err := env.insist(ctx, passing, func(admin *client.Client) (err error) {
+	err := insist(ctx, env, passing, func(admin *client.Client) (err error) {
 		answer, err = admin.Cluster.AddNode(ctx, &adminv1.AddNodeRequest{NodeAddr: "http://" + address})
 		return err
 	})
@@ -279,7 +279,7 @@ func roleName(r adminv1.Member_Role) string {
 
 // patience waits for gates to open. It tells of each reason once.
 type patience struct {
-	env  *Env
+	env  *ClusterEnv
 	told string
 }
 
@@ -299,9 +299,9 @@ func (p *patience) gated(ctx context.Context, err error) bool {
 }
 
 // insist makes a call, and again while its refusal goes away by itself. Brokers may come and go meanwhile.
-func (e *Env) insist(ctx context.Context, reasons []string, call func(*client.Client) error) error {
-	return ops.Cluster{Tell: e.Say}.Insist(ctx, reasons, func() error {
-		admin, err := e.Admin()
+func insist(ctx context.Context, env *ClusterEnv, reasons []string, call func(*client.Client) error) error {
+	return ops.Cluster{Tell: env.Say}.Insist(ctx, reasons, func() error {
+		admin, err := env.Admin()
 		if err != nil {
 			return err
 		}
@@ -309,10 +309,10 @@ func (e *Env) insist(ctx context.Context, reasons []string, call func(*client.Cl
 	})
 }
 
-func promote(ctx context.Context, env *Env, in nodeInputs) (votersOutputs, error) {
+func promote(ctx context.Context, env *ClusterEnv, in nodeInputs) (votersOutputs, error) {
 	start := time.Now()
 	var out votersOutputs
-	err := env.insist(ctx, ops.Passing, func(admin *client.Client) error {
+	err := insist(ctx, env, ops.Passing, func(admin *client.Client) error {
 		answer, err := admin.Cluster.PromoteNode(ctx, &adminv1.PromoteNodeRequest{NodeId: int32(in.NodeID)})
 		if err != nil {
 			return fmt.Errorf("promote node %d: %w", in.NodeID, err)
@@ -324,7 +324,7 @@ func promote(ctx context.Context, env *Env, in nodeInputs) (votersOutputs, error
 	return out, err
 }
 
-func transfer(ctx context.Context, env *Env, in nodeInputs) (transferOutputs, error) {
+func transfer(ctx context.Context, env *ClusterEnv, in nodeInputs) (transferOutputs, error) {
 	start := time.Now()
 	before, err := status(ctx, env, none{})
 	if err != nil {
@@ -348,7 +348,7 @@ func transfer(ctx context.Context, env *Env, in nodeInputs) (transferOutputs, er
 	return out, err
 }
 
-func remove(ctx context.Context, env *Env, in removeInputs) (removeOutputs, error) {
+func remove(ctx context.Context, env *ClusterEnv, in removeInputs) (removeOutputs, error) {
 	admin, err := env.Admin()
 	if err != nil {
 		return removeOutputs{}, err
@@ -382,7 +382,7 @@ func remove(ctx context.Context, env *Env, in removeInputs) (removeOutputs, erro
 // needs a moment for.
 const controllerWait = 10 * time.Second
 
-func status(ctx context.Context, env *Env, _ none) (statusOutputs, error) {
+func status(ctx context.Context, env *ClusterEnv, _ none) (statusOutputs, error) {
 	admin, err := env.Admin()
 	if err != nil {
 		return statusOutputs{}, err

@@ -42,7 +42,7 @@ const (
 	responseWait = 2 * time.Second
 )
 
-func connectionsVerify(ctx context.Context, env *Env, _ none) (connectionsVerifyOutputs, error) {
+func connectionsVerify(ctx context.Context, env *ClusterEnv, _ none) (connectionsVerifyOutputs, error) {
 	brokers := env.running()
 	hungUp := make([]string, len(brokers))
 	var asking sync.WaitGroup

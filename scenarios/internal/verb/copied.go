@@ -49,12 +49,12 @@ func (c *copiedBytes) see(p brokerProcess, counter int64) {
 	c.last[p] = counter
 }
 
-func replicasCopied(ctx context.Context, env *Env, _ none) (copiedOutputs, error) {
+func replicasCopied(ctx context.Context, env *ClusterEnv, _ none) (copiedOutputs, error) {
 	const name = "ister_replicate_bytes_total"
 	c := owned[copiedBytes](env)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	err := env.eachMetricsPage(ctx, func(b setups.Broker, page string) error {
+	err := eachMetricsPage(ctx, env, func(b setups.Broker, page string) error {
 		counter, ok := metricOf(page, name)
 		if !ok {
 			return fmt.Errorf("%s has no metric %s", b.Name, name)
@@ -66,9 +66,9 @@ func replicasCopied(ctx context.Context, env *Env, _ none) (copiedOutputs, error
 }
 
 // eachMetricsPage calls look with the metrics of every broker that runs.
-func (e *Env) eachMetricsPage(ctx context.Context, look func(b setups.Broker, page string) error) error {
-	for _, b := range e.running() {
-		page, err := getPage(ctx, cmp.Or(b.Metrics, b.Admin)+"/metrics", e.TLS)
+func eachMetricsPage(ctx context.Context, env *ClusterEnv, look func(b setups.Broker, page string) error) error {
+	for _, b := range env.running() {
+		page, err := getPage(ctx, cmp.Or(b.Metrics, b.Admin)+"/metrics", env.TLS)
 		if err != nil {
 			return fmt.Errorf("metrics of %s: %w", b.Name, err)
 		}

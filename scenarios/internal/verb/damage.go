@@ -54,7 +54,7 @@ func init() {
 	}, damageReplicas, nil)
 }
 
-func damageReplicas(ctx context.Context, env *Env, in damageInputs) (damageOutputs, error) {
+func damageReplicas(ctx context.Context, env *ProcessEnv, in damageInputs) (damageOutputs, error) {
 	out := damageOutputs{Broker: in.Broker, Files: []string{}}
 	stored, ok := setups.As[setups.Stored](env.Cluster)
 	if !ok {
@@ -64,7 +64,7 @@ func damageReplicas(ctx context.Context, env *Env, in damageInputs) (damageOutpu
 	if err != nil {
 		return out, err
 	}
-	replicas, err := env.replicasMeant(ctx, in)
+	replicas, err := replicasMeant(ctx, env.ClusterEnv, in)
 	if err != nil {
 		return out, err
 	}
@@ -89,24 +89,24 @@ func damageReplicas(ctx context.Context, env *Env, in damageInputs) (damageOutpu
 
 // replicasMeant lists the partitions that the inputs mean. A cluster that cannot be asked has the topic as it was last
 // seen.
-func (e *Env) replicasMeant(ctx context.Context, in damageInputs) (replicas []setups.Replica, err error) {
+func replicasMeant(ctx context.Context, env *ClusterEnv, in damageInputs) (replicas []setups.Replica, err error) {
 	if in.Topic == "" {
-		if in.Topic, err = e.firstTopic(); err != nil {
+		if in.Topic, err = env.firstTopic(); err != nil {
 			return nil, err
 		}
 	}
 	look, cancel := context.WithTimeout(ctx, roleLookWait)
 	defer cancel()
-	layout, err := e.layoutOf(look, in.Topic)
+	layout, err := layoutOf(look, env, in.Topic)
 	if _, isBad := errors.AsType[*badInput](err); isBad {
 		return nil, err
 	}
 	if err == nil {
-		e.noteLayout(in.Topic, layout)
+		env.noteLayout(in.Topic, layout)
 	}
-	e.mu.Lock()
-	layout, isKnown := e.layouts[kafkaName(in.Topic)]
-	e.mu.Unlock()
+	env.mu.Lock()
+	layout, isKnown := env.layouts[kafkaName(in.Topic)]
+	env.mu.Unlock()
 	if !isKnown {
 		return nil, fmt.Errorf("describe topic %s: %w", in.Topic, err)
 	}
@@ -121,7 +121,7 @@ func (e *Env) replicasMeant(ctx context.Context, in damageInputs) (replicas []se
 	return replicas, nil
 }
 
-func (e *Env) noteLayout(topic string, layout topicLayout) {
+func (e *ClusterEnv) noteLayout(topic string, layout topicLayout) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if e.layouts == nil {

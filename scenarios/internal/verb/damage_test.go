@@ -32,7 +32,7 @@ var replicaFiles = map[string]int{
 
 func damagedEnv(t *testing.T) (env *Env, dir string) {
 	cluster := storedCluster{dir: t.TempDir()}
-	env = &Env{Cluster: cluster, Recorder: history.NewRecorder(), Topics: []string{"orders"}}
+	env = NewEnv(Config{Cluster: cluster, Recorder: history.NewRecorder(), Topics: []string{"orders"}})
 	env.noteLayout("orders", topicLayout{id: "id", partitions: make([]partitionPlace, 2)})
 	dir = filepath.Join(cluster.dir, "b1-id-0")
 	if err := os.Mkdir(dir, 0o700); err != nil {

@@ -50,7 +50,7 @@ func DeletedIn(outputs map[string]any) (topics []string) {
 // BeginDeletion has the clients of the run make ready for the deletion of topics, after which a read covers all that
 // those topics ever got. The function that it returns is told which were deleted. Loads, groups and streams that
 // have other topics then go on with those.
-func (e *Env) BeginDeletion(ctx context.Context, topics []string, waits bool) (end func(deleted []string)) {
+func (e *TrafficEnv) BeginDeletion(ctx context.Context, topics []string, waits bool) (end func(deleted []string)) {
 	draining, cancel := context.WithCancel(ctx)
 	defer cancel()
 	if !waits {
@@ -90,14 +90,14 @@ func (e *Env) BeginDeletion(ctx context.Context, topics []string, waits bool) (e
 }
 
 // WriteToDeleted has the loads send to their deleted topics again, or stop that.
-func (e *Env) WriteToDeleted(writes bool) {
+func (e *TrafficEnv) WriteToDeleted(writes bool) {
 	for _, l := range e.loadsInCluster() {
 		l.WriteToDeleted(writes)
 	}
 }
 
 // loadsInCluster leaves out the loads that write to Apache Kafka, whose topics no step deletes.
-func (e *Env) loadsInCluster() []*load.Load {
+func (e *TrafficEnv) loadsInCluster() []*load.Load {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	return xslices.Filter(e.loads, func(l *load.Load) bool {
@@ -106,13 +106,13 @@ func (e *Env) loadsInCluster() []*load.Load {
 	})
 }
 
-func (e *Env) allGroups() []*load.Group {
+func (e *TrafficEnv) allGroups() []*load.Group {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	return slices.Clone(e.groups)
 }
 
-func (e *Env) allStreams() []*load.Stream {
+func (e *TrafficEnv) allStreams() []*load.Stream {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	return slices.Collect(maps.Values(e.streams))
@@ -120,29 +120,29 @@ func (e *Env) allStreams() []*load.Stream {
 
 // watchChanges keeps the verdict true when a step changes offsets, deletes records, or brings deleted topics back. It
 // is called before the step, and what it returns is called with the step's outputs.
-func (e *Env) watchChanges(
-	ctx context.Context, use string, with map[string]any,
+func watchChanges(
+	ctx context.Context, env *TrafficEnv, use string, with map[string]any,
 ) (after func(outputs map[string]any, isDone bool) error) {
 	line, changes := changingAdmin(use, with)
 	noteOffsets := func(any) error { return nil }
 	if changes {
-		noteOffsets = e.watchOffsets(ctx, line)
+		noteOffsets = watchOffsets(ctx, env, line)
 	}
 	if changes && line.path == "topics delete-records" {
 		for _, topic := range line.arguments() {
-			e.expectRemoval(ctx, names.KafkaTopic(topic))
+			env.expectRemoval(ctx, names.KafkaTopic(topic))
 		}
 	}
 	return func(outputs map[string]any, isDone bool) error {
 		if restores := use == "backup.restore" || changes && line.path == "backup restore"; restores && isDone {
-			return e.recallTopics(ctx)
+			return env.recallTopics(ctx)
 		}
 		return noteOffsets(outputs["json"])
 	}
 }
 
 // recallTopics has reads cover the deleted topics that exist again after a restore.
-func (e *Env) recallTopics(ctx context.Context) error {
+func (e *TrafficEnv) recallTopics(ctx context.Context) error {
 	e.mu.Lock()
 	deletions := e.deletions
 	e.mu.Unlock()
@@ -166,7 +166,7 @@ func (e *Env) recallTopics(ctx context.Context) error {
 
 // expectRemoval tells the queues and transactions on a topic how far they have come, before a step deletes records of
 // that topic. They are judged up to there, although the records will be gone.
-func (e *Env) expectRemoval(ctx context.Context, topic string) {
+func (e *TrafficEnv) expectRemoval(ctx context.Context, topic string) {
 	if len(e.Recorder.Removals().Of(topic).DeletedBelow) > 0 {
 		return // An earlier deletion has moved the positions past records that nobody has finished.
 	}
@@ -176,17 +176,17 @@ func (e *Env) expectRemoval(ctx context.Context, topic string) {
 	transfers := slices.Clone(e.transfers)
 	e.mu.Unlock()
 	for _, t := range transfers {
-		t.Removal.Expect(topic, e.positionsOf(ctx, t.Group(), topic))
+		t.Removal.Expect(topic, positionsOf(ctx, e.ClusterEnv, t.Group(), topic))
 	}
-	for _, one := range owned[queues](e).byLoad.Range {
+	for _, one := range owned[queues](e.ClusterEnv).byLoad.Range {
 		q := one.(*load.Queue)
-		q.Removal.Expect(topic, e.positionsOf(ctx, q.ID(), topic))
+		q.Removal.Expect(topic, positionsOf(ctx, e.ClusterEnv, q.ID(), topic))
 	}
 }
 
 // positionsOf is the first offset that a group has not finished, for the partitions of a topic where that is known.
-func (e *Env) positionsOf(ctx context.Context, group, topic string) map[int32]int64 {
-	admin, err := e.Admin()
+func positionsOf(ctx context.Context, env *ClusterEnv, group, topic string) map[int32]int64 {
+	admin, err := env.Admin()
 	if err != nil {
 		return nil
 	}

@@ -11,7 +11,9 @@
 //	verb.go          Verb, the registry, rendering of commands
 //	outcome.go       whether a step did what its verb's name says, and why it was refused
 //	commandline.go  lists, loops and variants in the command of a verb
-//	env.go           what a verb works on
+//	env.go           what a verb works on, and its parts
+//	env_cluster.go   the part that knows and reaches the brokers
+//	env_traffic.go   the part with the loads and their readers
 //	meanwhile.go     steps side by side: when a verb has its effect, and taking turns at the setup
 //	owned.go         state that a family of verbs keeps for a run
 //	access.go        access.*: authorization, and who may do what

@@ -86,7 +86,7 @@ type view struct {
 	broker string
 }
 
-func epochsWatch(_ context.Context, env *Env, in watchInputs) (watchOutputs, error) {
+func epochsWatch(_ context.Context, env *ClusterEnv, in watchInputs) (watchOutputs, error) {
 	if env.epochs != nil {
 		return watchOutputs{}, errors.New("epochs are watched already: one epochs.watch is enough for a run")
 	}
@@ -98,7 +98,7 @@ func epochsWatch(_ context.Context, env *Env, in watchInputs) (watchOutputs, err
 }
 
 // watch starts one asker for each broker, as they come.
-func (w *epochWatch) watch(ctx context.Context, env *Env) {
+func (w *epochWatch) watch(ctx context.Context, env *ClusterEnv) {
 	ticker := time.NewTicker(epochsEvery)
 	defer ticker.Stop()
 	for {
@@ -210,7 +210,7 @@ func (w *epochWatch) close() {
 	w.wait.Wait()
 }
 
-func epochsCheck(_ context.Context, env *Env, _ none) (epochOutputs, error) {
+func epochsCheck(_ context.Context, env *ClusterEnv, _ none) (epochOutputs, error) {
 	w := env.epochs
 	if w == nil {
 		return epochOutputs{}, errors.New("nobody watched the leader epochs: put epochs.watch before the disturbance")

@@ -72,7 +72,7 @@ func (x *exits) of(name string) *watchedProcess {
 }
 
 // LookForExits compares the brokers' processes with the last look.
-func (e *Env) LookForExits() {
+func (e *ProcessEnv) LookForExits() {
 	e.exits.mu.Lock()
 	defer e.exits.mu.Unlock()
 	_, isForeign := setups.As[setups.Foreign](e.Cluster) // The pid of a JVM changes while its script starts it.
@@ -104,7 +104,7 @@ func (e *Env) LookForExits() {
 
 // takeProcesses says that a verb starts or ends these brokers, until it calls release. With mustRun the verb has seen
 // them run, so that one which is gone by then has ended by itself.
-func (e *Env) takeProcesses(names ...string) (release func(mustRun bool)) {
+func (e *ProcessEnv) takeProcesses(names ...string) (release func(mustRun bool)) {
 	resume := e.suspendWatch(names)
 	return func(mustRun bool) {
 		resume(func(p *watchedProcess, b setups.Broker) { p.isUp, p.pid = b.Running || mustRun, b.PID })
@@ -113,7 +113,7 @@ func (e *Env) takeProcesses(names ...string) (release func(mustRun bool)) {
 
 // endProcess has a verb end a broker. If the broker ends by itself first, that is not put down to the verb, so the next
 // look reports it like any other exit.
-func (e *Env) endProcess(name string, end func() error) error {
+func (e *ProcessEnv) endProcess(name string, end func() error) error {
 	resume := e.suspendWatch([]string{name})
 	err := end()
 	resume(func(p *watchedProcess, b setups.Broker) {
@@ -125,7 +125,7 @@ func (e *Env) endProcess(name string, end func() error) error {
 }
 
 // suspendWatch has LookForExits pass over some brokers until resume, whose argument records what a verb did to each.
-func (e *Env) suspendWatch(names []string) (resume func(record func(*watchedProcess, setups.Broker))) {
+func (e *ProcessEnv) suspendWatch(names []string) (resume func(record func(*watchedProcess, setups.Broker))) {
 	e.LookForExits()
 	e.lookForStopped(names)
 	e.exits.mu.Lock()
@@ -161,7 +161,7 @@ func unlessEnded(err error) error {
 
 // noteCommand notes that the running step hands the cluster to a shell command, or without one to a person. What that
 // does to brokers is not known, and may outlast the step.
-func (e *Env) noteCommand(ctx context.Context, line shellLine) {
+func (e *ProcessEnv) noteCommand(ctx context.Context, line shellLine) {
 	if line.isTransparent() {
 		return
 	}
@@ -177,7 +177,7 @@ func (e *Env) noteCommand(ctx context.Context, line shellLine) {
 
 // noteCommandEnded ends the credit for signals of the running step's command, if no process is left to send one. Only
 // Linux tells that. Where a supervisor runs the brokers, it may act on the command at any later time.
-func (e *Env) noteCommandEnded(ctx context.Context) {
+func (e *ProcessEnv) noteCommandEnded(ctx context.Context) {
 	_, isBorrowed := e.Cluster.(setups.Borrowed)
 	if _, isParent := setups.As[killWitness](e.Cluster); !isParent || isBorrowed || runtime.GOOS != "linux" {
 		return
@@ -185,7 +185,7 @@ func (e *Env) noteCommandEnded(ctx context.Context) {
 	if left, err := children.Running(e.Dir); left > 0 || err != nil {
 		return
 	}
-	answers := e.pingAll(ctx, e.soundBrokers(), pingMax)
+	answers := pingAll(ctx, e.ClusterEnv, soundBrokers(e.ClusterEnv), pingMax)
 	e.exits.mu.Lock()
 	defer e.exits.mu.Unlock()
 	if e.exits.command != stepOf(ctx) { // It had no credit, or another command has begun beside it.
@@ -197,7 +197,7 @@ func (e *Env) noteCommandEnded(ctx context.Context) {
 }
 
 // Exits lists the brokers that have ended, crashed, frozen or restarted although no verb asked for it, each once.
-func (e *Env) Exits(ctx context.Context) []Exit {
+func (e *ProcessEnv) Exits(ctx context.Context) []Exit {
 	e.LookForExits()
 	var seen []Exit
 	e.exits.mu.Lock()
@@ -208,7 +208,7 @@ func (e *Env) Exits(ctx context.Context) []Exit {
 	}
 	command, maySignal := e.exits.command, e.exits.maySignal
 	e.exits.mu.Unlock()
-	seen = slices.Concat(e.withoutUnregistered(ctx, seen), e.remoteExits(ctx, command), e.silentBrokers(ctx))
+	seen = slices.Concat(withoutUnregistered(ctx, e.ClusterEnv, seen), e.remoteExits(ctx, command), e.silentBrokers(ctx))
 
 	var all []Exit
 	for _, b := range e.Cluster.Brokers() {

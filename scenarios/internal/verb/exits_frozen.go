@@ -25,17 +25,17 @@ const (
 )
 
 // silentBrokers lists the brokers that run without a fault, and answer nothing.
-func (e *Env) silentBrokers(ctx context.Context) (found []Exit) {
-	silent := xslices.Filter(e.soundBrokers(), func(b setups.Broker) bool { return !isTimeout(e.firstPings[b.Name]) })
+func (e *ProcessEnv) silentBrokers(ctx context.Context) (found []Exit) {
+	silent := xslices.Filter(soundBrokers(e.ClusterEnv), func(b setups.Broker) bool { return !isTimeout(e.firstPings[b.Name]) })
 	for range silentPings {
-		answers := e.pingAll(ctx, silent, pingMax)
+		answers := pingAll(ctx, e.ClusterEnv, silent, pingMax)
 		silent = slices.DeleteFunc(silent, func(b setups.Broker) bool { return !isTimeout(answers[b.Name]) })
 	}
 	if len(silent) == 0 || ctx.Err() != nil {
 		return nil
 	}
 	if e.remote != nil { // The machine of a removed broker may be gone.
-		listed := e.registrations(ctx)
+		listed := registrations(ctx, e.ClusterEnv)
 		silent = slices.DeleteFunc(silent, func(b setups.Broker) bool {
 			id, isKnown := e.knownID(b.Name)
 			return isKnown && listed != nil && listed[id] == nil
@@ -52,10 +52,10 @@ func (e *Env) silentBrokers(ctx context.Context) (found []Exit) {
 
 // lookForStopped notes brokers that a signal has stopped, before a verb hides that by ending them. It sends no ping,
 // which would delay the verb.
-func (e *Env) lookForStopped(names []string) {
+func (e *ProcessEnv) lookForStopped(names []string) {
 	// No fault freezes or thaws a broker under this lock, and each is listed for as long as it holds one frozen.
 	e.faults.freezing.Lock()
-	stopped := xslices.Filter(e.soundBrokers(), func(b setups.Broker) bool {
+	stopped := xslices.Filter(soundBrokers(e.ClusterEnv), func(b setups.Broker) bool {
 		// Stopped holds for a process that has ended too, but that has no start time.
 		return slices.Contains(names, b.Name) && b.PID != 0 && platform.Stopped(b.PID) && platform.StartTime(b.PID) != ""
 	})
@@ -68,18 +68,18 @@ func (e *Env) lookForStopped(names []string) {
 }
 
 // soundBrokers lists the brokers that run without a fault.
-func (e *Env) soundBrokers() []setups.Broker {
-	return xslices.Filter(e.running(), func(b setups.Broker) bool { return !e.faults.has(b.Name, faultKinds...) })
+func soundBrokers(env *ClusterEnv) []setups.Broker {
+	return xslices.Filter(env.running(), func(b setups.Broker) bool { return !env.faults.has(b.Name, faultKinds...) })
 }
 
 // pingAll pings brokers side by side, and returns each result by name.
-func (e *Env) pingAll(ctx context.Context, brokers []setups.Broker, within time.Duration) map[string]error {
+func pingAll(ctx context.Context, env *ClusterEnv, brokers []setups.Broker, within time.Duration) map[string]error {
 	ctx, cancel := context.WithTimeout(ctx, within)
 	defer cancel()
 	errs := make([]error, len(brokers))
 	var pings sync.WaitGroup
 	for i, b := range brokers {
-		pings.Go(func() { errs[i] = e.ping(ctx, b) })
+		pings.Go(func() { errs[i] = ping(ctx, env, b) })
 	}
 	pings.Wait()
 	answers := map[string]error{}
@@ -90,9 +90,9 @@ func (e *Env) pingAll(ctx context.Context, brokers []setups.Broker, within time.
 }
 
 // ping sends a broker a request that needs neither a quorum nor a disk.
-func (e *Env) ping(ctx context.Context, b setups.Broker) error {
-	if b.Admin != "" && !e.kafkaOnly() {
-		admin, err := e.AdminOf(b.Name)
+func ping(ctx context.Context, env *ClusterEnv, b setups.Broker) error {
+	if b.Admin != "" && !env.kafkaOnly() {
+		admin, err := env.AdminOf(b.Name)
 		if err != nil {
 			return err
 		}
@@ -100,7 +100,7 @@ func (e *Env) ping(ctx context.Context, b setups.Broker) error {
 		_, err = admin.NodeInfo(ctx)
 		return err
 	}
-	only := e.bootstrap()
+	only := env.bootstrap()
 	only.Addresses = []string{b.Kafka}
 	kafka, err := kgo.NewClient(append(only.Options(), kgo.ClientID("ister-scenario"))...)
 	if err != nil {

@@ -29,14 +29,14 @@ type remoteBroker struct {
 }
 
 // noteRemoteBrokers remembers the brokers that are up, where their processes cannot be watched.
-func (e *Env) noteRemoteBrokers(ctx context.Context) {
+func (e *ProcessEnv) noteRemoteBrokers(ctx context.Context) {
 	_, isBorrowed := e.Cluster.(setups.Borrowed)
 	_, isScheduled := setups.As[setups.Scheduled](e.Cluster)
 	if !isBorrowed && !isScheduled {
 		return
 	}
-	listed := e.registrations(ctx)
-	e.firstPings = e.pingAll(ctx, e.running(), pingMax)
+	listed := registrations(ctx, e.ClusterEnv)
+	e.firstPings = pingAll(ctx, e.ClusterEnv, e.running(), pingMax)
 	e.remote = map[string]remoteBroker{}
 	for _, b := range e.running() {
 		id, _ := e.knownID(b.Name)
@@ -47,11 +47,11 @@ func (e *Env) noteRemoteBrokers(ctx context.Context) {
 }
 
 // remoteExits compares those brokers with how they were.
-func (e *Env) remoteExits(ctx context.Context, command string) (found []Exit) {
+func (e *ProcessEnv) remoteExits(ctx context.Context, command string) (found []Exit) {
 	if len(e.remote) == 0 {
 		return nil
 	}
-	listed := e.registrations(ctx)
+	listed := registrations(ctx, e.ClusterEnv)
 	for _, b := range e.running() {
 		e.exits.mu.Lock()
 		wasTaken := e.exits.of(b.Name).wasTaken
@@ -72,20 +72,20 @@ func (e *Env) remoteExits(ctx context.Context, command string) (found []Exit) {
 }
 
 // withoutUnregistered leaves out the brokers of Apache Kafka that its setup has stopped in order to remove them.
-func (e *Env) withoutUnregistered(ctx context.Context, found []Exit) []Exit {
-	if _, isForeign := setups.As[setups.Foreign](e.Cluster); !isForeign || len(found) == 0 {
+func withoutUnregistered(ctx context.Context, env *ClusterEnv, found []Exit) []Exit {
+	if _, isForeign := setups.As[setups.Foreign](env.Cluster); !isForeign || len(found) == 0 {
 		return found
 	}
-	listed := e.registrations(ctx)
+	listed := registrations(ctx, env)
 	return slices.DeleteFunc(found, func(x Exit) bool {
-		id, isKnown := e.knownID(x.Broker)
+		id, isKnown := env.knownID(x.Broker)
 		return isKnown && listed != nil && listed[id] == nil
 	})
 }
 
 // registrations are the brokers that the admin API lists, by node id. They are nil if it does not answer.
-func (e *Env) registrations(ctx context.Context) map[int64]*adminv1.Broker {
-	admin, err := e.Admin()
+func registrations(ctx context.Context, env *ClusterEnv) map[int64]*adminv1.Broker {
+	admin, err := env.Admin()
 	if err != nil {
 		return nil
 	}

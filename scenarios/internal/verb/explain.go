@@ -17,13 +17,13 @@ const (
 	explainedMax = 3
 )
 
-// explained puts before the error of a load what the cluster says of partitions without a leader, since nothing is
+// explainStall puts before the error of a load what the cluster says of partitions without a leader, since nothing is
 // acknowledged on them. An error that the cluster cannot explain stays as it is.
-func (e *Env) explained(ctx context.Context, err error) error {
-	if err == nil || e.kafkaOnly() {
+func explainStall(ctx context.Context, env *ClusterEnv, err error) error {
+	if err == nil || env.kafkaOnly() {
 		return err
 	}
-	admin, adminErr := e.Admin()
+	admin, adminErr := env.Admin()
 	if adminErr != nil {
 		return err
 	}
@@ -39,7 +39,7 @@ func (e *Env) explained(ctx context.Context, err error) error {
 			continue
 		}
 		if d, describeErr := admin.Topics.DescribeTopic(ctx, &adminv1.DescribeTopicRequest{Name: t.GetName()}); describeErr == nil {
-			reasons = append(reasons, e.offline(d.GetTopic())...)
+			reasons = append(reasons, describeOffline(env, d.GetTopic())...)
 		}
 	}
 	if len(reasons) == 0 {
@@ -48,8 +48,8 @@ func (e *Env) explained(ctx context.Context, err error) error {
 	return fmt.Errorf("%s: %w", strings.Join(reasons[:min(len(reasons), explainedMax)], "; "), err)
 }
 
-// offline says of each partition without a leader where its copies are, by the names that the run gives to brokers.
-func (e *Env) offline(t *adminv1.Topic) []string {
+// describeOffline says of each partition without a leader where its copies are, by the names that the run gives to brokers.
+func describeOffline(env *ClusterEnv, t *adminv1.Topic) []string {
 	var out []string
 	for _, p := range t.GetPartitions() {
 		if p.GetLeader() != 0 {
@@ -60,7 +60,7 @@ func (e *Env) offline(t *adminv1.Topic) []string {
 		if len(ids) == 1 {
 			copies = "its only copy is on "
 		}
-		out = append(out, fmt.Sprintf("partition %d of %s has no leader, and %s%s", p.GetIndex(), t.GetName(), copies, e.labels(ids)))
+		out = append(out, fmt.Sprintf("partition %d of %s has no leader, and %s%s", p.GetIndex(), t.GetName(), copies, env.labels(ids)))
 	}
 	return out
 }

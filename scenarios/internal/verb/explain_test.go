@@ -8,8 +8,10 @@ import (
 
 // A load that stood still once said only that its context was canceled.
 func TestAPartitionWithoutALeaderIsToldWithItsCopies(t *testing.T) {
-	env := &Env{names: map[int64]string{1: "b1", 2: "b2"}}
-	said := env.offline(&adminv1.Topic{Name: "/default/orders", Partitions: []*adminv1.Partition{
+	env := NewEnv(Config{})
+	env.learn("b1", 1)
+	env.learn("b2", 2)
+	said := describeOffline(env.ClusterEnv, &adminv1.Topic{Name: "/default/orders", Partitions: []*adminv1.Partition{
 		{Index: 0, Leader: 1, Replicas: []int32{1}},
 		{Index: 1, Replicas: []int32{2}},
 		{Index: 2, Replicas: []int32{1, 2}},

@@ -114,10 +114,10 @@ func (f *faults) nextNumber() int64 {
 }
 
 // inflict does a fault and records that it lasts. What fails may have been done in part, so it counts as lasting.
-func (e *Env) inflict(ctx context.Context, f fault, detail string, do func() error) error {
+func (e *FaultEnv) inflict(ctx context.Context, f fault, detail string, do func() error) error {
 	var err error
-	f.recorded, err = e.BeginDisturbance(ctx, string(f.kind), strings.TrimSpace(f.broker+" "+detail))
-	return errors.Join(err, e.hitInTurn(ctx, func() error {
+	f.recorded, err = e.Traffic.BeginDisturbance(ctx, string(f.kind), strings.TrimSpace(f.broker+" "+detail))
+	return errors.Join(err, e.Processes.hitInTurn(ctx, func() error {
 		f.since = time.Now()
 		e.faults.mu.Lock()
 		e.faults.lasts = append(e.faults.lasts, f)
@@ -126,13 +126,13 @@ func (e *Env) inflict(ctx context.Context, f fault, detail string, do func() err
 	}))
 }
 
-// onEach gives every broker of an input a fault of one number. hit completes the fault and inflicts it.
-func (e *Env) onEach(k kind, input string, hit func(f fault) error) (faultOutputs, error) {
-	names, err := e.brokersNamed(input)
+// onEachBroker gives every broker of an input a fault of one number. hit completes the fault and inflicts it.
+func onEachBroker(env *ClusterEnv, k kind, input string, hit func(f fault) error) (faultOutputs, error) {
+	names, err := env.brokersNamed(input)
 	if err != nil {
 		return faultOutputs{}, err
 	}
-	out := faultOutputs{Broker: input, Fault: e.faults.nextNumber()}
+	out := faultOutputs{Broker: input, Fault: env.faults.nextNumber()}
 	for _, name := range names {
 		if err := hit(fault{kind: k, broker: name, number: out.Fault}); err != nil {
 			return out, err
@@ -141,9 +141,9 @@ func (e *Env) onEach(k kind, input string, hit func(f fault) error) (faultOutput
 	return out, nil
 }
 
-// begin is inflict for a fault that no other overlaps.
-func (e *Env) begin(ctx context.Context, k kind, broker, detail string, do func() error) (faultOutputs, error) {
-	return e.onEach(k, broker, func(f fault) error { return e.inflict(ctx, f, detail, do) })
+// inflictOnce is inflict for a fault that no other overlaps.
+func inflictOnce(ctx context.Context, env *FaultEnv, k kind, broker, detail string, do func() error) (faultOutputs, error) {
+	return onEachBroker(env.ClusterEnv, k, broker, func(f fault) error { return env.inflict(ctx, f, detail, do) })
 }
 
 // means reports whether a fault is one of those that are to end. Healing a broker also ends cuts of others from it.
@@ -158,8 +158,8 @@ func (in undoInputs) means(f fault) bool {
 
 // undo is the verb that ends faults of some kinds. It tries all of them; one that
 // cannot be ended goes on, and is tried again by the next.
-func undo(kinds ...kind) func(context.Context, *Env, undoInputs) (undoOutputs, error) {
-	return func(ctx context.Context, env *Env, in undoInputs) (undoOutputs, error) {
+func undo(kinds ...kind) func(context.Context, *ProcessEnv, undoInputs) (undoOutputs, error) {
+	return func(ctx context.Context, env *ProcessEnv, in undoInputs) (undoOutputs, error) {
 		out := undoOutputs{Brokers: []string{}}
 		if in.Broker != "" {
 			if _, err := env.brokersNamed(in.Broker); err != nil {
@@ -184,17 +184,17 @@ func undo(kinds ...kind) func(context.Context, *Env, undoInputs) (undoOutputs, e
 
 // end undoes one fault, and leaves every other as it is. The list changes within the turn, so that it always tells the
 // next one who has the turn what the setup is doing.
-func (e *Env) end(ctx context.Context, f fault) error {
+func (e *ProcessEnv) end(ctx context.Context, f fault) error {
 	return e.inTurn(ctx, func() (err error) {
 		switch f.kind {
 		case faultCut, faultSlow:
-			err = e.endOnNetwork(ctx, f)
+			err = endOnNetwork(ctx, e.ClusterEnv, f)
 		case faultDisk:
-			err = e.endOnDisk(ctx, f)
+			err = endOnDisk(ctx, e.ClusterEnv, f)
 		case faultSlowDisk:
-			err = e.endSlowDisk(f)
+			err = endSlowDisk(e.ClusterEnv, f)
 		case faultPause:
-			err = e.endPause(f)
+			err = endPause(e.ClusterEnv, f)
 		case faultSlowStore, faultSlowBroker, faultConnections:
 			f.stop()
 		}
@@ -214,7 +214,7 @@ const undoMax = 20 * time.Second
 
 // undoFaults ends every fault that still lasts: brokers that are frozen or cut
 // off do not end in order.
-func (e *Env) undoFaults() {
+func (e *ProcessEnv) undoFaults() {
 	ctx, cancel := context.WithTimeout(context.Background(), undoMax)
 	defer cancel()
 	for _, f := range e.faults.of("", faultKinds...) {
@@ -224,9 +224,9 @@ func (e *Env) undoFaults() {
 	}
 }
 
-// can is the cluster's faults, when it has the one that is meant.
-func (e *Env) can(f setups.Fault) (setups.Faults, error) {
-	able, ok := e.Cluster.(setups.Faults)
+// ableTo is the cluster's faults, when it has the one that is meant.
+func ableTo(env *ClusterEnv, f setups.Fault) (setups.Faults, error) {
+	able, ok := env.Cluster.(setups.Faults)
 	if !ok || !slices.Contains(able.Can(), f) {
 		return nil, &EnvironmentError{fmt.Errorf("this cluster was started without what %s needs: give the scenario `cluster: {links: true}` or `disk: 384MiB`, or use another setup", f)}
 	}

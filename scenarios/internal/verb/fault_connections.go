@@ -62,7 +62,7 @@ func init() {
 	}, undo(faultConnections), nil)
 }
 
-func fillConnections(ctx context.Context, env *Env, in connectionsInputs) (out connectionsOutputs, err error) {
+func fillConnections(ctx context.Context, env *FaultEnv, in connectionsInputs) (out connectionsOutputs, err error) {
 	if _, isBorrowed := env.Cluster.(setups.Borrowed); isBorrowed {
 		return out, &EnvironmentError{errors.New("the cluster is somebody else's, and its clients need their connections")}
 	}
@@ -71,7 +71,7 @@ func fillConnections(ctx context.Context, env *Env, in connectionsInputs) (out c
 	if files := platform.DescriptorsMax(); files > 0 {
 		most = min(most, max(1, (files-min(filesKept, files/2))/max(1, brokers)))
 	}
-	out.faultOutputs, err = env.onEach(faultConnections, in.Broker, func(f fault) error {
+	out.faultOutputs, err = onEachBroker(env.ClusterEnv, faultConnections, in.Broker, func(f fault) error {
 		b, _ := env.broker(f.broker) // onEach has found it.
 		if !b.Running {
 			return fmt.Errorf("%s does not run", b.Name)

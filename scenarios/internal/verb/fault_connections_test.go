@@ -39,7 +39,7 @@ func limitedBroker(t *testing.T, limit, open *atomic.Int64) *Env {
 		}
 	}()
 	brokers := []setups.Broker{{Name: "b1", Running: true, Kafka: listener.Addr().String()}}
-	env := &Env{Cluster: &storeCluster{brokers: brokers}, Recorder: history.NewRecorder()}
+	env := NewEnv(Config{Cluster: &storeCluster{brokers: brokers}, Recorder: history.NewRecorder()})
 	t.Cleanup(func() {
 		env.Close()
 		_ = listener.Close()

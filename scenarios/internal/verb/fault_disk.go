@@ -34,8 +34,8 @@ func init() {
 	}, undo(faultDisk), nil)
 }
 
-func fillDisk(ctx context.Context, env *Env, in fillInputs) (faultOutputs, error) {
-	able, err := env.can(setups.FaultFillDisk)
+func fillDisk(ctx context.Context, env *FaultEnv, in fillInputs) (faultOutputs, error) {
+	able, err := ableTo(env.ClusterEnv, setups.FaultFillDisk)
 	if err != nil {
 		return faultOutputs{}, err
 	}
@@ -43,10 +43,10 @@ func fillDisk(ctx context.Context, env *Env, in fillInputs) (faultOutputs, error
 	if toReserve && in.LeaveBytes > 0 {
 		return faultOutputs{}, errors.New("got to: reserve and leave_bytes, expected one of them")
 	}
-	return env.onEach(faultDisk, in.Broker, func(f fault) error {
+	return onEachBroker(env.ClusterEnv, faultDisk, in.Broker, func(f fault) error {
 		f.leaveBytes = in.LeaveBytes
 		if toReserve {
-			reserve, err := env.diskReserve(ctx, f.broker)
+			reserve, err := diskReserve(ctx, env.ClusterEnv, f.broker)
 			if err != nil {
 				return fmt.Errorf("ask %s for its reserve: %w", f.broker, err)
 			}
@@ -67,24 +67,24 @@ func leastRoom(fills []fault) int64 {
 	return least
 }
 
-func (e *Env) endOnDisk(ctx context.Context, f fault) error {
-	able := e.Cluster.(setups.Faults)
-	if others := e.faults.besides(f, f.broker, faultDisk); len(others) > 0 {
+func endOnDisk(ctx context.Context, env *ClusterEnv, f fault) error {
+	able := env.Cluster.(setups.Faults)
+	if others := env.faults.besides(f, f.broker, faultDisk); len(others) > 0 {
 		return able.FillDisk(ctx, f.broker, leastRoom(others))
 	}
 	return able.FreeDisk(ctx, f.broker)
 }
 
 // diskReserve is the room below which a broker refuses records. For one that cannot answer, it is that of the others.
-func (e *Env) diskReserve(ctx context.Context, name string) (int64, error) {
-	if !e.runs(name) || e.faults.has(name, faultPause) {
+func diskReserve(ctx context.Context, env *ClusterEnv, name string) (int64, error) {
+	if !env.runs(name) || env.faults.has(name, faultPause) {
 		name = ""
 	}
-	endpoints, err := e.adminEndpoints(name)
+	endpoints, err := env.adminEndpoints(name)
 	if err != nil {
 		return 0, err
 	}
-	admin, err := e.newAdmin(endpoints)
+	admin, err := env.newAdmin(endpoints)
 	if err != nil {
 		return 0, err
 	}

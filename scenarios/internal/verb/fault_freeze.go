@@ -45,8 +45,8 @@ func init() {
 	}, undo(faultSlowBroker), nil)
 }
 
-func pauseBroker(ctx context.Context, env *Env, in brokerInputs) (faultOutputs, error) {
-	return env.onEach(faultPause, in.Broker, func(f fault) error {
+func pauseBroker(ctx context.Context, env *FaultEnv, in brokerInputs) (faultOutputs, error) {
+	return onEachBroker(env.ClusterEnv, faultPause, in.Broker, func(f fault) error {
 		return env.inflict(ctx, f, "", func() error {
 			// The pause is listed by now. A thaw of broker.slow either is over, or will see it and do nothing.
 			env.faults.freezing.Lock()
@@ -56,17 +56,17 @@ func pauseBroker(ctx context.Context, env *Env, in brokerInputs) (faultOutputs, 
 	})
 }
 
-func (e *Env) endPause(f fault) error {
-	e.faults.freezing.Lock()
-	defer e.faults.freezing.Unlock()
-	staysFrozen := len(e.faults.besides(f, f.broker, faultPause)) > 0 || e.faults.frozen[f.broker] > 0
-	if staysFrozen || !e.runs(f.broker) { // One that was killed is frozen no more.
+func endPause(env *ClusterEnv, f fault) error {
+	env.faults.freezing.Lock()
+	defer env.faults.freezing.Unlock()
+	staysFrozen := len(env.faults.besides(f, f.broker, faultPause)) > 0 || env.faults.frozen[f.broker] > 0
+	if staysFrozen || !env.runs(f.broker) { // One that was killed is frozen no more.
 		return nil
 	}
-	return unlessEnded(e.Cluster.Resume(f.broker))
+	return unlessEnded(env.Cluster.Resume(f.broker))
 }
 
-func slowBroker(ctx context.Context, env *Env, in slowBrokerInputs) (faultOutputs, error) {
+func slowBroker(ctx context.Context, env *FaultEnv, in slowBrokerInputs) (faultOutputs, error) {
 	freezer, ok := setups.As[setups.Freezer](env.Cluster)
 	if !ok {
 		return faultOutputs{}, &EnvironmentError{errors.New("this setup cannot slow a broker down: use the setup process")}
@@ -76,7 +76,7 @@ func slowBroker(ctx context.Context, env *Env, in slowBrokerInputs) (faultOutput
 	}
 	frozenFor := in.Period * time.Duration(in.Percent) / 100
 	detail := fmt.Sprintf("frozen for %s of every %s", frozenFor, in.Period)
-	return env.onEach(faultSlowBroker, in.Broker, func(f fault) error {
+	return onEachBroker(env.ClusterEnv, faultSlowBroker, in.Broker, func(f fault) error {
 		lasts, cancel := context.WithCancel(context.WithoutCancel(ctx))
 		var cycle sync.WaitGroup
 		f.stop = func() {
@@ -84,16 +84,16 @@ func slowBroker(ctx context.Context, env *Env, in slowBrokerInputs) (faultOutput
 			cycle.Wait()
 		}
 		return env.inflict(ctx, f, detail, func() error {
-			err := env.holdFrozen(freezer, f.broker, +1)
+			err := holdFrozen(env.ClusterEnv, freezer, f.broker, +1)
 			cycle.Go(func() {
 				// Errors are those of a broker that is down for now. It is slow again when it is back.
 				for {
 					_ = sleep.For(lasts, frozenFor)
-					_ = env.holdFrozen(freezer, f.broker, -1)
+					_ = holdFrozen(env.ClusterEnv, freezer, f.broker, -1)
 					if sleep.For(lasts, in.Period-frozenFor) != nil {
 						return
 					}
-					_ = env.holdFrozen(freezer, f.broker, +1)
+					_ = holdFrozen(env.ClusterEnv, freezer, f.broker, +1)
 				}
 			})
 			return err
@@ -102,15 +102,15 @@ func slowBroker(ctx context.Context, env *Env, in slowBrokerInputs) (faultOutput
 }
 
 // holdFrozen takes (+1) or gives up (-1) a hold on a broker. It thaws when neither a hold nor a pause is left.
-func (e *Env) holdFrozen(freezer setups.Freezer, name string, change int) error {
-	e.faults.freezing.Lock()
-	defer e.faults.freezing.Unlock()
-	if e.faults.frozen == nil {
-		e.faults.frozen = map[string]int{}
+func holdFrozen(env *ClusterEnv, freezer setups.Freezer, name string, change int) error {
+	env.faults.freezing.Lock()
+	defer env.faults.freezing.Unlock()
+	if env.faults.frozen == nil {
+		env.faults.frozen = map[string]int{}
 	}
-	e.faults.frozen[name] += change
-	isHeld := e.faults.frozen[name] > 0
-	if !isHeld && e.faults.has(name, faultPause) {
+	env.faults.frozen[name] += change
+	isHeld := env.faults.frozen[name] > 0
+	if !isHeld && env.faults.has(name, faultPause) {
 		return nil
 	}
 	return freezer.Freeze(name, isHeld)

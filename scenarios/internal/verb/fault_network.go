@@ -54,8 +54,8 @@ func init() {
 	}, undo(faultCut, faultSlow), nil)
 }
 
-func cutOff(ctx context.Context, env *Env, in cutInputs) (faultOutputs, error) {
-	able, err := env.can(setups.FaultCutOff)
+func cutOff(ctx context.Context, env *FaultEnv, in cutInputs) (faultOutputs, error) {
+	able, err := ableTo(env.ClusterEnv, setups.FaultCutOff)
 	if err != nil {
 		return faultOutputs{}, err
 	}
@@ -65,7 +65,7 @@ func cutOff(ctx context.Context, env *Env, in cutInputs) (faultOutputs, error) {
 		return faultOutputs{}, &EnvironmentError{errors.New("this setup cuts a broker off from every other, in both " +
 			"directions: leave out peer and direction, or use the setup process")}
 	}
-	peers, err := env.peersOf(in, cutsParts)
+	peers, err := peersOf(env.ClusterEnv, in, cutsParts)
 	if err != nil {
 		return faultOutputs{}, err
 	}
@@ -76,7 +76,7 @@ func cutOff(ctx context.Context, env *Env, in cutInputs) (faultOutputs, error) {
 	if in.Peer != "" {
 		detail = "from " + in.Peer + ", " + detail
 	}
-	return env.onEach(faultCut, in.Broker, func(f fault) error {
+	return onEachBroker(env.ClusterEnv, faultCut, in.Broker, func(f fault) error {
 		f.cuts = xslices.Map(peers, func(peer string) setups.Cut {
 			return setups.Cut{Broker: f.broker, Peer: peer, Direction: setups.Direction(in.Direction)}
 		})
@@ -86,17 +86,17 @@ func cutOff(ctx context.Context, env *Env, in cutInputs) (faultOutputs, error) {
 
 // peersOf lists the far ends of a cut, where "" stands for every other broker. A rack that loses its uplink still has
 // its own network, so several brokers are cut off from the rest alone where the setup can do that.
-func (e *Env) peersOf(in cutInputs, cutsParts bool) ([]string, error) {
+func peersOf(env *ClusterEnv, in cutInputs, cutsParts bool) ([]string, error) {
 	near := splitBrokers(in.Broker)
 	isFar := func(name string) bool { return !slices.Contains(near, name) }
 	if in.Peer == "" {
-		rest := xslices.Filter(namesOf(e.Cluster.Brokers()), isFar)
-		if len(near) == 1 || !slices.ContainsFunc(rest, e.runs) || !cutsParts {
+		rest := xslices.Filter(namesOf(env.Cluster.Brokers()), isFar)
+		if len(near) == 1 || !slices.ContainsFunc(rest, env.runs) || !cutsParts {
 			return []string{""}, nil
 		}
 		return rest, nil
 	}
-	peers, err := e.brokersNamed(in.Peer)
+	peers, err := env.brokersNamed(in.Peer)
 	if peers = xslices.Filter(peers, isFar); err == nil && len(peers) == 0 {
 		err = fmt.Errorf("cut %s off from itself: name another broker", in.Peer)
 	}
@@ -138,8 +138,8 @@ func describeLink(l setups.Link) string {
 	return fmt.Sprintf("delay %s, jitter %s, %d bytes/s, loss %d %%", l.Delay, l.Jitter, l.BytesPerSecond, l.LossPercent)
 }
 
-func slow(ctx context.Context, env *Env, in slowInputs) (faultOutputs, error) {
-	able, err := env.can(setups.FaultSlow)
+func slow(ctx context.Context, env *FaultEnv, in slowInputs) (faultOutputs, error) {
+	able, err := ableTo(env.ClusterEnv, setups.FaultSlow)
 	if err != nil {
 		return faultOutputs{}, err
 	}
@@ -147,7 +147,7 @@ func slow(ctx context.Context, env *Env, in slowInputs) (faultOutputs, error) {
 	if err != nil {
 		return faultOutputs{}, err
 	}
-	return env.onEach(faultSlow, in.Broker, func(f fault) error {
+	return onEachBroker(env.ClusterEnv, faultSlow, in.Broker, func(f fault) error {
 		f.link = link
 		return env.inflict(ctx, f, describeLink(link), func() error { return able.Slow(ctx, f.broker, link) })
 	})
@@ -163,18 +163,18 @@ func latestLinks(slows []fault) map[string]setups.Link {
 }
 
 // endOnNetwork leaves the network with every fault but one.
-func (e *Env) endOnNetwork(ctx context.Context, f fault) error {
+func endOnNetwork(ctx context.Context, env *ClusterEnv, f fault) error {
 	var cuts []setups.Cut
-	for _, other := range e.faults.besides(f, "", faultCut) {
+	for _, other := range env.faults.besides(f, "", faultCut) {
 		cuts = append(cuts, other.cuts...)
 	}
-	links := latestLinks(e.faults.besides(f, "", faultSlow))
-	if setter, ok := e.Cluster.(setups.NetworkSetter); ok {
+	links := latestLinks(env.faults.besides(f, "", faultSlow))
+	if setter, ok := env.Cluster.(setups.NetworkSetter); ok {
 		setter.SetNetwork(cuts, links)
 		return nil
 	}
 	// Heal takes everything away that the broker is an end of, so what is to stay is done again.
-	able := e.Cluster.(setups.Faults)
+	able := env.Cluster.(setups.Faults)
 	if err := able.Heal(ctx, f.broker); err != nil {
 		return err
 	}

@@ -38,7 +38,7 @@ type idleDisks struct{ byFault sync.Map }
 
 func (*idleDisks) close() {}
 
-func slowDisk(ctx context.Context, env *Env, in slowDiskInputs) (faultOutputs, error) {
+func slowDisk(ctx context.Context, env *FaultEnv, in slowDiskInputs) (faultOutputs, error) {
 	delayer, ok := setups.As[setups.SyncDelayer](env.Cluster)
 	if !ok {
 		return faultOutputs{}, &EnvironmentError{errors.New("this setup cannot slow a disk: use the setup process")}
@@ -46,7 +46,7 @@ func slowDisk(ctx context.Context, env *Env, in slowDiskInputs) (faultOutputs, e
 	if in.Delay < syncDelayMin {
 		return faultOutputs{}, fmt.Errorf("got a delay of %s, expected at least %s", in.Delay, syncDelayMin)
 	}
-	return env.onEach(faultSlowDisk, in.Broker, func(f fault) error {
+	return onEachBroker(env.ClusterEnv, faultSlowDisk, in.Broker, func(f fault) error {
 		before := delayer.DelayedSyncs(f.broker)
 		f.syncDelay = in.Delay
 		f.hasDelayed = func() bool { return delayer.DelayedSyncs(f.broker) > before }
@@ -63,18 +63,18 @@ func longestDelay(slow []fault) (longest time.Duration) {
 	return longest
 }
 
-func (e *Env) endSlowDisk(f fault) error {
-	if idle := &owned[idleDisks](e).byFault; f.hasDelayed() {
+func endSlowDisk(env *ClusterEnv, f fault) error {
+	if idle := &owned[idleDisks](env).byFault; f.hasDelayed() {
 		idle.Store(f.number, false)
 	} else {
 		idle.LoadOrStore(f.number, true) // Another broker of the same step may have synced.
 	}
-	delayer, _ := setups.As[setups.SyncDelayer](e.Cluster)
-	return delayer.DelaySyncs(f.broker, longestDelay(e.faults.besides(f, f.broker, faultSlowDisk)))
+	delayer, _ := setups.As[setups.SyncDelayer](env.Cluster)
+	return delayer.DelaySyncs(f.broker, longestDelay(env.faults.besides(f, f.broker, faultSlowDisk)))
 }
 
 // DelayedNoSync reports that the fault with a number is a disk.slow which has had no effect on any of its brokers.
-func (e *Env) DelayedNoSync(number int64) bool {
+func (e *ClusterEnv) DelayedNoSync(number int64) bool {
 	lasting := slices.DeleteFunc(e.faults.of("", faultSlowDisk), func(f fault) bool { return f.number != number })
 	if slices.ContainsFunc(lasting, func(f fault) bool { return f.hasDelayed() }) {
 		return false

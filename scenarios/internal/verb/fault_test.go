@@ -146,7 +146,7 @@ func TestUndoingOneFaultLeavesAllOthers(t *testing.T) {
 	for seed := range uint64(200) {
 		r := rand.New(rand.NewPCG(seed, 1))
 		got := &hinderedCluster{hindrances: noHindrances()}
-		env := &Env{Cluster: got, Recorder: history.NewRecorder()}
+		env := NewEnv(Config{Cluster: got, Recorder: history.NewRecorder()})
 		if seed%2 == 0 {
 			env.Cluster = atomicCluster{got}
 		}
@@ -163,7 +163,7 @@ func TestUndoingOneFaultLeavesAllOthers(t *testing.T) {
 			lasting = slices.Delete(lasting, at, at+1)
 
 			want := &hinderedCluster{hindrances: noHindrances()}
-			fresh := &Env{Cluster: want, Recorder: history.NewRecorder()}
+			fresh := NewEnv(Config{Cluster: want, Recorder: history.NewRecorder()})
 			for _, f := range lasting {
 				mustStep(t, fresh, f.use, f.with)
 			}
@@ -180,7 +180,8 @@ func TestUndoingOneFaultLeavesAllOthers(t *testing.T) {
 
 func TestARackThatIsCutOffKeepsItsOwnNetwork(t *testing.T) {
 	cluster := &hinderedCluster{hindrances: noHindrances()}
-	env := &Env{Cluster: cluster, Recorder: history.NewRecorder(), racks: []string{"a", "b"}}
+	env := NewEnv(Config{Cluster: cluster, Recorder: history.NewRecorder()})
+	env.racks = []string{"a", "b"}
 	out := mustStep(t, env, "network.cut_off", map[string]any{"broker": "rack:a"})
 	want := map[setups.Cut]bool{
 		{Broker: "b1", Peer: "b2", Direction: setups.Both}: true, {Broker: "b3", Peer: "b2", Direction: setups.Both}: true,
@@ -193,7 +194,7 @@ func TestARackThatIsCutOffKeepsItsOwnNetwork(t *testing.T) {
 func TestASlowBrokerIsFrozenForItsShareAndAPauseOutlastsThat(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cluster := &hinderedCluster{hindrances: noHindrances()}
-		env := &Env{Cluster: cluster, Recorder: history.NewRecorder()}
+		env := NewEnv(Config{Cluster: cluster, Recorder: history.NewRecorder()})
 		expectShare := func(want int) {
 			t.Helper()
 			frozen := 0

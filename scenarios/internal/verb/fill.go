@@ -34,7 +34,7 @@ func init() {
 	}, loadFill, nil)
 }
 
-func loadFill(ctx context.Context, env *Env, in loadFillInputs) (loadFillOutputs, error) {
+func loadFill(ctx context.Context, env *TrafficEnv, in loadFillInputs) (loadFillOutputs, error) {
 	l, err := env.load(in.Load)
 	if err != nil {
 		return loadFillOutputs{}, err
@@ -52,5 +52,5 @@ func loadFill(ctx context.Context, env *Env, in loadFillInputs) (loadFillOutputs
 			return filled >= total, err
 		})
 	}
-	return loadFillOutputs{Bytes: filled, TookMS: since(start)}, env.explained(ctx, err)
+	return loadFillOutputs{Bytes: filled, TookMS: since(start)}, explainStall(ctx, env.ClusterEnv, err)
 }

@@ -33,19 +33,19 @@ type Forks struct {
 }
 
 // HasStarted reports that cluster.start has formed or found the cluster.
-func (e *Env) HasStarted() bool { return e.hasStarted }
+func (e *ClusterEnv) HasStarted() bool { return e.hasStarted }
 
 // IsIster reports that the cluster is reached by Ister's admin API.
-func (e *Env) IsIster() bool { return !e.kafkaOnly() }
+func (e *ClusterEnv) IsIster() bool { return !e.kafkaOnly() }
 
 // noteOwnersForks remembers which brokers of a borrowed cluster had healed a fork before the run.
-func (e *Env) noteOwnersForks(ctx context.Context) {
+func (e *ChangeEnv) noteOwnersForks(ctx context.Context) {
 	if _, isBorrowed := e.Cluster.(setups.Borrowed); !isBorrowed || e.kafkaOnly() {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, clusterLookMax)
 	defer cancel()
-	response, _ := e.compareDigests(ctx) // Without an answer, no healing can be dated.
+	response, _ := compareDigests(ctx, e.ClusterEnv) // Without an answer, no healing can be dated.
 	before := response.GetMetadata()
 	e.mayHaveHealed = func(id int32) bool {
 		return before == nil || slices.Contains(before.GetHealed(), id) || slices.Contains(before.GetUnknown(), id)
@@ -53,11 +53,11 @@ func (e *Env) noteOwnersForks(ctx context.Context) {
 }
 
 // Forks compares the metadata of the brokers. It asks again while one that is sound has not caught up.
-func (e *Env) Forks(ctx context.Context, within time.Duration) (out Forks) {
+func (e *ChangeEnv) Forks(ctx context.Context, within time.Duration) (out Forks) {
 	ctx, cancel := context.WithTimeout(ctx, within)
 	defer cancel()
 	for {
-		response, err := e.compareDigests(ctx)
+		response, err := compareDigests(ctx, e.ClusterEnv)
 		isUnknowable := isWithheld(err) || errors.Is(err, errNoDigests)
 		isFinal := isUnknowable || len(e.running()) == 0
 		if err == nil {
@@ -83,7 +83,7 @@ func (e *Env) Forks(ctx context.Context, within time.Duration) (out Forks) {
 }
 
 // forksIn reads one comparison. isFinal says that a later one would add nothing.
-func (e *Env) forksIn(response *adminv1.VerifyReplicasResponse) (out Forks, isFinal bool) {
+func (e *ChangeEnv) forksIn(response *adminv1.VerifyReplicasResponse) (out Forks, isFinal bool) {
 	check := response.GetMetadata()
 	for _, id := range check.GetDiffering() {
 		out.Found = append(out.Found, e.label(int64(id))+" differs from the others")
@@ -116,8 +116,8 @@ func (e *Env) forksIn(response *adminv1.VerifyReplicasResponse) (out Forks, isFi
 	return out, isFinal || len(out.Found) > 0
 }
 
-func (e *Env) compareDigests(ctx context.Context) (*adminv1.VerifyReplicasResponse, error) {
-	admin, done, err := e.verdictAdmin()
+func compareDigests(ctx context.Context, env *ClusterEnv) (*adminv1.VerifyReplicasResponse, error) {
+	admin, done, err := env.verdictAdmin()
 	if err != nil {
 		return nil, err
 	}

@@ -26,7 +26,7 @@ func init() {
 	}, openGateways, nil)
 }
 
-func openGateways(_ context.Context, env *Env, in gatewaysInputs) (none, error) {
+func openGateways(_ context.Context, env *ClusterEnv, in gatewaysInputs) (none, error) {
 	opener, ok := setups.As[setups.GatewayOpener](env.Cluster)
 	if !ok {
 		return none{}, &EnvironmentError{errors.New("this setup has no optional ports: use the setup process")}
@@ -45,7 +45,7 @@ func openGateways(_ context.Context, env *Env, in gatewaysInputs) (none, error) 
 }
 
 // gatewayOf is how the producer of a load reaches the cluster; nil for Kafka's protocol.
-func gatewayOf(env *Env, in loadStartInputs) (*load.Gateway, error) {
+func gatewayOf(env *ClusterEnv, in loadStartInputs) (*load.Gateway, error) {
 	if in.Protocol == "kafka" || in.Protocol == "" {
 		return nil, nil
 	}

@@ -97,7 +97,7 @@ func init() {
 	}, groupsCoordinator, nil)
 }
 
-func groupsStart(ctx context.Context, env *Env, in groupsStartInputs) (groupsOutputs, error) {
+func groupsStart(ctx context.Context, env *TrafficEnv, in groupsStartInputs) (groupsOutputs, error) {
 	l, err := env.load(in.Load)
 	if err != nil {
 		return groupsOutputs{}, err
@@ -132,7 +132,7 @@ func groupsStart(ctx context.Context, env *Env, in groupsStartInputs) (groupsOut
 	return out, err
 }
 
-func (e *Env) groupsOf(loadID string) ([]*load.Group, error) {
+func (e *TrafficEnv) groupsOf(loadID string) ([]*load.Group, error) {
 	l, err := e.load(loadID)
 	if err != nil {
 		return nil, err
@@ -151,11 +151,11 @@ func (e *Env) groupsOf(loadID string) ([]*load.Group, error) {
 const groupStall = 20 * time.Second
 
 // awaitGroups lets the groups of a load read it to its end. One that has stalled is judged as it is.
-func (e *Env) awaitGroups(ctx context.Context, l *load.Load) {
-	groups, _ := e.groupsOf(l.ID()) // A load need not have any.
+func awaitGroups(ctx context.Context, env *TrafficEnv, l *load.Load) {
+	groups, _ := env.groupsOf(l.ID()) // A load need not have any.
 	var waiting sync.WaitGroup
 	for _, g := range xslices.Filter(groups, (*load.Group).IsReading) {
-		waiting.Go(func() { _ = g.DrainedSteadily(ctx, e.bootstrapFor(l.ID()), groupStall) })
+		waiting.Go(func() { _ = g.DrainedSteadily(ctx, env.bootstrapFor(l.ID()), groupStall) })
 	}
 	waiting.Wait()
 }
@@ -163,7 +163,7 @@ func (e *Env) awaitGroups(ctx context.Context, l *load.Load) {
 // quietFor is how long no partition must have moved for a group to have settled.
 const quietFor = time.Second
 
-func groupsWait(ctx context.Context, env *Env, in groupsWaitInputs) (groupsWaitOutputs, error) {
+func groupsWait(ctx context.Context, env *TrafficEnv, in groupsWaitInputs) (groupsWaitOutputs, error) {
 	groups, err := env.groupsOf(in.Load)
 	if err != nil {
 		return groupsWaitOutputs{}, err
@@ -197,21 +197,21 @@ func groupsWait(ctx context.Context, env *Env, in groupsWaitInputs) (groupsWaitO
 	return out, err
 }
 
-func groupsDuring(ctx context.Context, env *Env, in groupsDuringInputs) (groupsDuringOutputs, error) {
+func groupsDuring(ctx context.Context, env *TrafficEnv, in groupsDuringInputs) (groupsDuringOutputs, error) {
 	var out groupsDuringOutputs
 	groups, err := env.groupsOf(in.Load)
 	if err != nil {
 		return out, err
 	}
 	in.Load = groups[0].LoadID()
-	w, err := env.windowOf(string(in.Step), in.Settle, in.Within)
+	w, err := windowOf(env.ClusterEnv, string(in.Step), in.Settle, in.Within)
 	if err != nil {
 		return out, err
 	}
 	w.gapsFrom = env.Timetable.turnOf(in.GapsFrom)
 	sending, _, _ := env.clientsOf(in.Load)
 	to, exact := w.end+int64(w.settle), true
-	whole, err := env.measure(ctx, w, sending, func(h *history.History) (waits bool) {
+	whole, err := measureWindow(ctx, env.ClusterEnv, w, sending, func(h *history.History) (waits bool) {
 		out, exact = groupsDuringOutputs{AtLeast: []string{}}, true
 		var lines []string
 		pauses := verdict.Pauses(h, in.Load, w.gapsStart(), to)
@@ -236,7 +236,7 @@ func groupsDuring(ctx context.Context, env *Env, in groupsDuringInputs) (groupsD
 	return out, err
 }
 
-func groupsCoordinator(ctx context.Context, env *Env, in coordinatorInputs) (coordinatorOutputs, error) {
+func groupsCoordinator(ctx context.Context, env *TrafficEnv, in coordinatorInputs) (coordinatorOutputs, error) {
 	if in.Group == "" {
 		groups, err := env.groupsOf("")
 		if err != nil {
@@ -244,7 +244,7 @@ func groupsCoordinator(ctx context.Context, env *Env, in coordinatorInputs) (coo
 		}
 		in.Group = groups[0].ID()
 	}
-	return env.coordinator(ctx, func(c *kadm.Client) kadm.FindCoordinatorResponse {
+	return findCoordinator(ctx, env.ClusterEnv, func(c *kadm.Client) kadm.FindCoordinatorResponse {
 		return c.FindGroupCoordinators(ctx, in.Group)[in.Group]
 	})
 }

@@ -39,9 +39,9 @@ func init() {
 	}, groupsResume, nil)
 }
 
-// pausable lists the groups that the inputs mean. A share group holds no offset that could lag.
-func (e *Env) pausable(in groupsResumeInputs) ([]*load.Group, error) {
-	all, err := e.groupsOf(in.Load)
+// pausableGroups lists the groups that the inputs mean. A share group holds no offset that could lag.
+func pausableGroups(env *TrafficEnv, in groupsResumeInputs) ([]*load.Group, error) {
+	all, err := env.groupsOf(in.Load)
 	if err != nil {
 		return nil, err
 	}
@@ -57,11 +57,11 @@ func (e *Env) pausable(in groupsResumeInputs) ([]*load.Group, error) {
 	return meant, nil
 }
 
-func groupsPause(_ context.Context, env *Env, in groupsPauseInputs) (out groupsPauseOutputs, err error) {
+func groupsPause(_ context.Context, env *TrafficEnv, in groupsPauseInputs) (out groupsPauseOutputs, err error) {
 	if in.Leave && in.Rate > 0 {
 		return out, errors.New("got leave and rate, expected one of them: members that have left take no records")
 	}
-	groups, err := env.pausable(in.groupsResumeInputs)
+	groups, err := pausableGroups(env, in.groupsResumeInputs)
 	for _, g := range groups {
 		if !g.Running() {
 			return out, fmt.Errorf("group %s has no members to pause: put groups.resume before this step", g.ID())
@@ -76,8 +76,8 @@ func groupsPause(_ context.Context, env *Env, in groupsPauseInputs) (out groupsP
 	return out, err
 }
 
-func groupsResume(_ context.Context, env *Env, in groupsResumeInputs) (out groupsPauseOutputs, err error) {
-	groups, err := env.pausable(in)
+func groupsResume(_ context.Context, env *TrafficEnv, in groupsResumeInputs) (out groupsPauseOutputs, err error) {
+	groups, err := pausableGroups(env, in)
 	for _, g := range groups {
 		g.Unthrottle()
 		if !g.Running() {

@@ -30,7 +30,7 @@ func init() {
 
 // groupsRebalance has members hold their revocation until the fault under `meanwhile` has hit, so that the two
 // always overlap.
-func groupsRebalance(ctx context.Context, env *Env, in groupsRebalanceInputs) (groupsRebalanceOutputs, error) {
+func groupsRebalance(ctx context.Context, env *TrafficEnv, in groupsRebalanceInputs) (groupsRebalanceOutputs, error) {
 	var out groupsRebalanceOutputs
 	groups, err := env.groupsOf(in.Load)
 	if err != nil {

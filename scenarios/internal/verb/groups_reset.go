@@ -30,19 +30,19 @@ func beforeChange(ctx context.Context) (context.Context, context.CancelFunc) {
 // beginReset returns the groups of the run whose offsets a step is about to replace. It reads those offsets back first,
 // since the step would hide that they were lost. If that fails the step is still tried, since the file may expect
 // a refusal.
-func (e *Env) beginReset(ctx context.Context, isMeant func(id string) bool) []*load.Group {
+func beginReset(ctx context.Context, env *TrafficEnv, isMeant func(id string) bool) []*load.Group {
 	// The cluster refuses to change the offsets of a group with members.
-	meant := xslices.Filter(e.allGroups(), func(g *load.Group) bool { return isMeant(g.ID()) && !g.Running() })
+	meant := xslices.Filter(env.allGroups(), func(g *load.Group) bool { return isMeant(g.ID()) && !g.Running() })
 	ctx, cancel := beforeChange(ctx)
 	defer cancel()
 	for _, g := range meant {
-		g.ReadBeforeReset(ctx, e.bootstrapFor(g.LoadID()))
+		g.ReadBeforeReset(ctx, env.bootstrapFor(g.LoadID()))
 	}
 	return meant
 }
 
 // UnreadOffsets says why offsets of a load's groups were replaced without having been read back, or is nil.
-func (e *Env) UnreadOffsets(loadID string) (err error) {
+func (e *TrafficEnv) UnreadOffsets(loadID string) (err error) {
 	groups, _ := e.groupsOf(loadID) // A load need not have any.
 	for _, g := range groups {
 		err = errors.Join(err, g.Unread())
@@ -52,10 +52,10 @@ func (e *Env) UnreadOffsets(loadID string) (err error) {
 
 // watchOffsets keeps the verdict true when an admin command resets or deletes offsets of the run's groups. It is called
 // before the command, and what it returns is called with the command's JSON.
-func (e *Env) watchOffsets(ctx context.Context, line adminLine) (after func(printed any) error) {
+func watchOffsets(ctx context.Context, env *TrafficEnv, line adminLine) (after func(printed any) error) {
 	deletes, resets := line.path == "groups delete", line.path == "groups reset-offsets"
 	isPrefix := slices.Contains(line.values("prefix"), "true")
-	groups := e.beginReset(ctx, func(id string) bool {
+	groups := beginReset(ctx, env, func(id string) bool {
 		isNamed := func(name string) bool { return id == name || isPrefix && strings.HasPrefix(id, name) }
 		return (deletes || resets) && slices.ContainsFunc(line.arguments(), isNamed)
 	})
@@ -64,7 +64,7 @@ func (e *Env) watchOffsets(ctx context.Context, line adminLine) (after func(prin
 			if resets {
 				g.NoteReset(resetOffsets(printed, line.values("topic")))
 			} else if printed != nil {
-				err = errors.Join(err, g.NoteDeletion(ctx, e.bootstrapFor(g.LoadID())))
+				err = errors.Join(err, g.NoteDeletion(ctx, env.bootstrapFor(g.LoadID())))
 			}
 		}
 		return err

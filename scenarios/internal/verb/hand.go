@@ -69,42 +69,42 @@ func handRun(ctx context.Context, env *Env, in handInputs) (handOutputs, error) 
 		out.Wanted = 1
 	}
 	if in.Fold != "" {
-		l, err := env.load(in.Fold)
+		l, err := env.Traffic.load(in.Fold)
 		if err != nil {
 			return out, err
 		}
-		owned[folding](env).start(env.Recorder, l, in.FoldEvery)
+		owned[folding](env.ClusterEnv).start(env.Recorder, l, in.FoldEvery)
 	}
-	watched, err := watchPartitions(ctx, env, in.Topics)
+	watched, err := watchPartitions(ctx, env.ClusterEnv, in.Topics)
 	if err != nil {
 		return out, err
 	}
 	start := time.Now()
 	line := readShellLine(in.Command)
-	env.noteCommand(ctx, line)
-	runErr := runByHand(ctx, env, in, &out)
+	env.Processes.noteCommand(ctx, line)
+	runErr := runByHand(ctx, env.ClusterEnv, in, &out)
 	out.TookMS = since(start)
 	if runErr == nil {
 		if out.Ran {
-			env.changes.adopt(line, filepath.Join(env.Dir, out.Log))
+			env.Changes.changes.adopt(line, filepath.Join(env.Dir, out.Log))
 			env.Say(fmt.Sprintf("the command ended with %d; watching on for %s", out.ExitCode, in.Watch))
 		}
 		if in.Await && out.Ran && out.ExitCode == 0 {
-			out.Unfinished = env.awaitCommand(ctx, line, in.Within-time.Since(start))
+			out.Unfinished = awaitCommand(ctx, env.Changes, line, in.Within-time.Since(start))
 		}
 		runErr = sleep.For(ctx, in.Watch)
 	}
 	watched.end(&out)
-	env.noteCommandEnded(ctx)
+	env.Processes.noteCommandEnded(ctx)
 	return out, runErr
 }
 
 // awaitCommand waits for the changes of a command that has ended. It returns one that was not carried out, or "".
-func (e *Env) awaitCommand(ctx context.Context, line shellLine, within time.Duration) string {
-	if left := e.AwaitChanges(ctx, within).Left; left != "" {
+func awaitCommand(ctx context.Context, env *ChangeEnv, line shellLine, within time.Duration) string {
+	if left := env.AwaitChanges(ctx, within).Left; left != "" {
 		return left
 	}
-	abandoned, err := e.Abandoned(ctx)
+	abandoned, err := env.Abandoned(ctx)
 	if err != nil {
 		return "how they have ended cannot be read: " + err.Error()
 	}
@@ -118,7 +118,7 @@ func (e *Env) awaitCommand(ctx context.Context, line shellLine, within time.Dura
 }
 
 // runByHand runs the command. What it leaves in the background ends with the run.
-func runByHand(ctx context.Context, env *Env, in handInputs, out *handOutputs) error {
+func runByHand(ctx context.Context, env *ClusterEnv, in handInputs, out *handOutputs) error {
 	if !out.Ran {
 		return nil
 	}
@@ -145,7 +145,7 @@ func runByHand(ctx context.Context, env *Env, in handInputs, out *handOutputs) e
 		return err
 	}
 	defer stop()
-	cmd.Env = append(append(os.Environ(), env.variables(in.Topics)...), runfile.TrafficVariable+"="+traffic)
+	cmd.Env = append(append(os.Environ(), commandVariables(env, in.Topics)...), runfile.TrafficVariable+"="+traffic)
 	env.Say("running: " + in.Command)
 	if _, borrowed := env.Cluster.(setups.Borrowed); borrowed && in.Keep {
 		platform.KillGroupOnCancel(cmd)
@@ -172,19 +172,19 @@ func runByHand(ctx context.Context, env *Env, in handInputs, out *handOutputs) e
 	return nil
 }
 
-// variables tell a command about the run.
-func (e *Env) variables(topics []string) []string {
-	admin := e.adminAddresses()
+// commandVariables tell a command about the run.
+func commandVariables(env *ClusterEnv, topics []string) []string {
+	admin := env.adminAddresses()
 	var login []string
 	// A cluster that was attached to has no such files, and the environment says how to log in there.
-	if dir, err := filepath.Abs(e.Dir); e.TLS != nil && err == nil && exists(filepath.Join(dir, CAFile)) {
+	if dir, err := filepath.Abs(env.Dir); env.TLS != nil && err == nil && exists(filepath.Join(dir, CAFile)) {
 		login = []string{"ISTER_CA_FILE=" + filepath.Join(dir, CAFile), "ISTER_CERTIFICATE_FILE=" + filepath.Join(dir, CertificateFile)}
 	}
-	if _, isBorrowed := e.Cluster.(setups.Borrowed); !isBorrowed {
+	if _, isBorrowed := env.Cluster.(setups.Borrowed); !isBorrowed {
 		login = append(app.OwnClusterVariables(admin), login...) // Of two with one name the later counts.
 	}
 	return append(login,
-		"SCENARIO_RUN_ID="+e.RunID, "SCENARIO_BOOTSTRAP="+strings.Join(e.bootstrap().Addresses, ","), "SCENARIO_ADMIN="+strings.Join(admin, ","),
+		"SCENARIO_RUN_ID="+env.RunID, "SCENARIO_BOOTSTRAP="+strings.Join(env.bootstrap().Addresses, ","), "SCENARIO_ADMIN="+strings.Join(admin, ","),
 		"SCENARIO_TOPICS="+strings.Join(topics, ","),
 	)
 }
@@ -223,7 +223,7 @@ type watch struct {
 	looks   int64
 }
 
-func watchPartitions(ctx context.Context, env *Env, topics []string) (*watch, error) {
+func watchPartitions(ctx context.Context, env *ClusterEnv, topics []string) (*watch, error) {
 	admin, err := env.kafkaAdmin()
 	if err != nil {
 		return nil, err

@@ -48,7 +48,7 @@ func init() {
 	}, clusterHealth, nil)
 }
 
-func clusterHealth(ctx context.Context, env *Env, _ none) (healthOutputs, error) {
+func clusterHealth(ctx context.Context, env *ClusterEnv, _ none) (healthOutputs, error) {
 	out := healthOutputs{Status: string(health.NotKnown), First: "none", Remedy: "none", Codes: []string{}, Named: []string{}, Failed: []string{}, Versions: []string{}}
 	endpoints := env.adminAddresses()
 	if len(endpoints) == 0 {

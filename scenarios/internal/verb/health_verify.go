@@ -82,7 +82,7 @@ func (w *healthWatch) look(now time.Duration, status health.Status, outages []ou
 	return isOver, nil
 }
 
-func healthVerify(ctx context.Context, env *Env, in healthVerifyInputs) (healthVerifyOutputs, error) {
+func healthVerify(ctx context.Context, env *TrafficEnv, in healthVerifyInputs) (healthVerifyOutputs, error) {
 	var out healthVerifyOutputs
 	l, err := env.load(in.Load)
 	if err != nil {
@@ -95,8 +95,8 @@ func healthVerify(ctx context.Context, env *Env, in healthVerifyInputs) (healthV
 	refused := map[string]outage{}
 	for {
 		// Clients are tried first. What they have not got when health answers, it had the chance to see.
-		env.connectToEach(ctx, refused)
-		said, err := clusterHealth(ctx, env, none{})
+		connectToEach(ctx, env.ClusterEnv, refused)
+		said, err := clusterHealth(ctx, env.ClusterEnv, none{})
 		if ctx.Err() != nil {
 			return out, context.Cause(ctx)
 		}
@@ -105,7 +105,7 @@ func healthVerify(ctx context.Context, env *Env, in healthVerifyInputs) (healthV
 		if err != nil {
 			out.Status = string(health.NotKnown)
 		}
-		outages := env.stalledWrites(l.ID())
+		outages := stalledWrites(env.ClusterEnv, l.ID())
 		for _, name := range slices.Sorted(maps.Keys(refused)) {
 			outages = append(outages, refused[name])
 		}
@@ -127,9 +127,9 @@ func healthVerify(ctx context.Context, env *Env, in healthVerifyInputs) (healthV
 }
 
 // stalledWrites lists the partitions on which a send of a load waits now.
-func (e *Env) stalledWrites(load string) []outage {
+func stalledWrites(env *ClusterEnv, load string) []outage {
 	var outages []outage
-	for _, gap := range verdict.WaitsOf(e.Recorder.Live(), load).ProduceGaps() {
+	for _, gap := range verdict.WaitsOf(env.Recorder.Live(), load).ProduceGaps() {
 		if !gap.Open {
 			continue
 		}
@@ -144,12 +144,12 @@ func (e *Env) stalledWrites(load string) []outage {
 
 // connectToEach opens a new connection to every broker that runs. refused has those that have not answered one since
 // some look, by name.
-func (e *Env) connectToEach(ctx context.Context, refused map[string]outage) {
-	began, brokers := time.Duration(e.Recorder.Now()), e.running()
+func connectToEach(ctx context.Context, env *ClusterEnv, refused map[string]outage) {
+	began, brokers := time.Duration(env.Recorder.Now()), env.running()
 	errs := make([]error, len(brokers))
 	var asking sync.WaitGroup
 	for i, b := range brokers {
-		one := e.bootstrap()
+		one := env.bootstrap()
 		one.Addresses = []string{b.Kafka}
 		asking.Go(func() { errs[i] = askKafka(ctx, one) })
 	}

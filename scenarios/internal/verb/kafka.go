@@ -19,7 +19,7 @@ import (
 
 // kafkaOnly reports that topics are reached over the Kafka protocol: the cluster is not one of Ister,
 // or it was attached to by its Kafka addresses alone.
-func (e *Env) kafkaOnly() bool {
+func (e *ClusterEnv) kafkaOnly() bool {
 	if _, isForeign := e.Cluster.(setups.Foreign); isForeign {
 		return true
 	}
@@ -28,7 +28,7 @@ func (e *Env) kafkaOnly() bool {
 }
 
 // kafkaAdmin is a client of the Kafka protocol's own administration; close it.
-func (e *Env) kafkaAdmin() (*kadm.Client, error) {
+func (e *ClusterEnv) kafkaAdmin() (*kadm.Client, error) {
 	// The client keeps what it knows of topics for its minimum age, which has to be
 	// less than the pace of looks.
 	c, err := kgo.NewClient(append(e.bootstrap().Options(), kgo.ClientID("ister-scenario"), kgo.MetadataMinAge(lookEvery))...)
@@ -52,7 +52,7 @@ func fullName(kafka string) string { return names.OfKafka(kafka, nil).String() }
 const reliableReplicas = 3
 
 // createOnKafka creates a topic with the equal of Ister's durability classes.
-func createOnKafka(ctx context.Context, env *Env, name string, in createInputs) (full, kafka string, refused bool, err error) {
+func createOnKafka(ctx context.Context, env *TrafficEnv, name string, in createInputs) (full, kafka string, refused bool, err error) {
 	admin, err := env.kafkaAdmin()
 	if err != nil {
 		return "", "", true, err
@@ -95,7 +95,7 @@ func createTopic(ctx context.Context, admin *kadm.Client, name string, partition
 }
 
 // listOnKafka is topic.list without the admin API.
-func listOnKafka(ctx context.Context, env *Env, in listInputs) (listOutputs, error) {
+func listOnKafka(ctx context.Context, env *ClusterEnv, in listInputs) (listOutputs, error) {
 	admin, err := env.kafkaAdmin()
 	if err != nil {
 		return listOutputs{}, err
@@ -130,7 +130,7 @@ func listOnKafka(ctx context.Context, env *Env, in listInputs) (listOutputs, err
 }
 
 // describeOnKafka is topic.describe without the admin API.
-func describeOnKafka(ctx context.Context, env *Env, in topicInputs) (topicOutputs, error) {
+func describeOnKafka(ctx context.Context, env *ClusterEnv, in topicInputs) (topicOutputs, error) {
 	admin, err := env.kafkaAdmin()
 	if err != nil {
 		return topicOutputs{}, err
@@ -161,7 +161,7 @@ func describeOnKafka(ctx context.Context, env *Env, in topicInputs) (topicOutput
 }
 
 // idsOnKafka learns the node ids of brokers that have no admin API.
-func idsOnKafka(ctx context.Context, env *Env, brokers []setups.Broker) ([]int64, error) {
+func idsOnKafka(ctx context.Context, env *ClusterEnv, brokers []setups.Broker) ([]int64, error) {
 	admin, err := env.kafkaAdmin()
 	if err != nil {
 		return nil, err
@@ -189,7 +189,7 @@ func idsOnKafka(ctx context.Context, env *Env, brokers []setups.Broker) ([]int64
 
 // StandIn gives the outputs that a verb has although its step is skipped for a lacking feature, or nil. A broker that
 // needs no admission has a node id all the same.
-func (e *Env) StandIn(ctx context.Context, use string, with map[string]any) (out map[string]any) {
+func (e *ClusterEnv) StandIn(ctx context.Context, use string, with map[string]any) (out map[string]any) {
 	brokers := e.Cluster.Brokers()
 	at := slices.IndexFunc(brokers, func(b setups.Broker) bool { return b.Admin == with["address"] })
 	if use != "cluster.add_node" || at < 0 {

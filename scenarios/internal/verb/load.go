@@ -179,11 +179,11 @@ func init() {
 	}, loadDuring, nil)
 }
 
-func loadStart(ctx context.Context, env *Env, in loadStartInputs) (loadOutputs, error) {
+func loadStart(ctx context.Context, env *TrafficEnv, in loadStartInputs) (loadOutputs, error) {
 	if _, err := env.load(in.ID); err == nil {
 		return loadOutputs{}, fmt.Errorf("a load %s runs already: give this one another id", in.ID)
 	}
-	gateway, err := gatewayOf(env, in)
+	gateway, err := gatewayOf(env.ClusterEnv, in)
 	if err != nil {
 		return loadOutputs{}, err
 	}
@@ -226,12 +226,12 @@ func loadStart(ctx context.Context, env *Env, in loadStartInputs) (loadOutputs, 
 		env.inKafka[in.ID] = bootstrap
 		env.mu.Unlock()
 	}
-	program, err := driverOf(ctx, env, in)
+	program, err := driverOf(ctx, env.ClusterEnv, in)
 	if err != nil {
 		return loadOutputs{}, err
 	}
 	if len(in.Topics) == 0 {
-		if in.Topics, err = env.createdTopics(ctx, env.bootstrapFor(in.ID)); err != nil {
+		if in.Topics, err = createdTopics(ctx, env.ClusterEnv, env.bootstrapFor(in.ID)); err != nil {
 			return loadOutputs{}, err
 		}
 	}
@@ -241,7 +241,7 @@ func loadStart(ctx context.Context, env *Env, in loadStartInputs) (loadOutputs, 
 		ID: in.ID, Only: only, Bootstrap: env.bootstrapFor(in.ID), Topics: in.Topics, Shapes: shapes, Messages: in.Messages, Keys: int(in.Keys), Large: in.Large,
 		Holds: in.HoldAt, Consume: in.Consume, Driver: program, RunDir: env.Dir, Gateway: gateway,
 		LeaderOnly: in.Acks == "1", NoIdempotence: in.Acks == "1" || !in.Idempotent, Compression: in.Compression,
-		Settings: settings, Producers: int(in.Producers), Frame: owned[schemaWriters](env).frame,
+		Settings: settings, Producers: int(in.Producers), Frame: owned[schemaWriters](env.ClusterEnv).frame,
 	}, env.Recorder)
 	if err != nil {
 		return loadOutputs{}, fmt.Errorf("start load %s: %w", in.ID, err)
@@ -251,7 +251,7 @@ func loadStart(ctx context.Context, env *Env, in loadStartInputs) (loadOutputs, 
 }
 
 // driverOf is the program that runs a load's clients; nil for the runner's own.
-func driverOf(ctx context.Context, env *Env, in loadStartInputs) (*driver.Program, error) {
+func driverOf(ctx context.Context, env *ClusterEnv, in loadStartInputs) (*driver.Program, error) {
 	switch {
 	case driver.LanguageOf(in.Client) == driver.Builtin:
 		return nil, nil
@@ -265,7 +265,7 @@ func driverOf(ctx context.Context, env *Env, in loadStartInputs) (*driver.Progra
 	return program, nil
 }
 
-func loadRelease(ctx context.Context, env *Env, in loadReleaseInputs) (loadCounts, error) {
+func loadRelease(ctx context.Context, env *TrafficEnv, in loadReleaseInputs) (loadCounts, error) {
 	l, err := env.load(in.Load)
 	if err != nil {
 		return loadCounts{}, err
@@ -280,7 +280,7 @@ func loadRelease(ctx context.Context, env *Env, in loadReleaseInputs) (loadCount
 	return loadCounts{Sent: l.Sent(), Acked: l.Acked()}, err
 }
 
-func loadStop(ctx context.Context, env *Env, in loadInputs) (loadStopOutputs, error) {
+func loadStop(ctx context.Context, env *TrafficEnv, in loadInputs) (loadStopOutputs, error) {
 	l, err := env.load(in.Load)
 	if err != nil {
 		return loadStopOutputs{}, err
@@ -294,14 +294,14 @@ func loadStop(ctx context.Context, env *Env, in loadInputs) (loadStopOutputs, er
 // verifyWithin is how long load.verify waits for the answers to the sends that a running load has in flight.
 const verifyWithin = 2 * time.Second
 
-func loadVerify(ctx context.Context, env *Env, in loadVerifyInputs) (verifyOutputs, error) {
+func loadVerify(ctx context.Context, env *TrafficEnv, in loadVerifyInputs) (verifyOutputs, error) {
 	l, err := env.load(in.Load)
 	if err != nil {
 		return verifyOutputs{}, err
 	}
 	in.Load = l.ID()
 	if l.IsStopped() {
-		env.awaitGroups(ctx, l)
+		awaitGroups(ctx, env, l)
 	}
 	read, err := l.ReadSteadily(ctx, env.bootstrapFor(in.Load), in.Moment, in.Stall)
 	if err != nil {
@@ -334,7 +334,7 @@ func loadVerify(ctx context.Context, env *Env, in loadVerifyInputs) (verifyOutpu
 	baseline := verdict.Baseline(h, in.Load)
 	out.BaselineRecords, out.BaselineP99MS = int64(baseline.Acked), tenth(baseline.P99MS)
 	untilNow := window{end: h.Until, within: verifyWithin, gapsFrom: env.Timetable.turnOf(in.GapsFrom)}
-	whole, err := env.observe(ctx, in.Load, untilNow)
+	whole, err := observeWindow(ctx, env, in.Load, untilNow)
 	if err != nil {
 		return out, err
 	}
@@ -364,7 +364,7 @@ func extents(v *verdict.Verdict) string {
 	return fmt.Sprintf("%d records on %d partitions, %d with gaps", v.InLog, v.Partitions, gaps)
 }
 
-func loadDuring(ctx context.Context, env *Env, in duringInputs) (duringOutputs, error) {
+func loadDuring(ctx context.Context, env *TrafficEnv, in duringInputs) (duringOutputs, error) {
 	// The entries of transactions are measured like a load, by the id of transactions.start. Of a name that nothing
 	// has, no wait is seen, so its times are lower bounds that meet no criterion.
 	l, err := env.load(in.Load)
@@ -373,7 +373,7 @@ func loadDuring(ctx context.Context, env *Env, in duringInputs) (duringOutputs, 
 	} else if in.Load == "" {
 		return duringOutputs{}, err
 	}
-	during, err := env.windowOf(string(in.Step), in.Settle, in.Within)
+	during, err := windowOf(env.ClusterEnv, string(in.Step), in.Settle, in.Within)
 	if err != nil {
 		return duringOutputs{}, err
 	}
@@ -385,7 +385,7 @@ func loadDuring(ctx context.Context, env *Env, in duringInputs) (duringOutputs, 
 	lasted := float64(during.end-during.start) / 1e6
 	during.start += int64(in.Skip)
 	during.gapsFrom = env.Timetable.turnOf(in.GapsFrom)
-	w, err := env.observe(ctx, in.Load, during)
+	w, err := observeWindow(ctx, env, in.Load, during)
 	atLeast := lowerBounds{}.with(w.Produce, "produce_gap_ms").with(w.Consume, "consume_gap_ms").with(w.Latency, "p99_ms")
 	if during.lasts {
 		atLeast = append(atLeast, "lasted_ms")

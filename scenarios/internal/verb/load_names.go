@@ -34,7 +34,7 @@ func chosen(starter, name string, started []string) (int, error) {
 }
 
 // load finds a load by its name, which may be empty: see chosen.
-func (e *Env) load(id string) (*load.Load, error) {
+func (e *TrafficEnv) load(id string) (*load.Load, error) {
 	all := e.allLoads()
 	at, err := chosen("load.start", id, xslices.Map(all, (*load.Load).ID))
 	if err != nil {
@@ -43,7 +43,7 @@ func (e *Env) load(id string) (*load.Load, error) {
 	return all[at], nil
 }
 
-func (e *Env) allLoads() []*load.Load {
+func (e *TrafficEnv) allLoads() []*load.Load {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	return slices.Clone(e.loads)
@@ -59,7 +59,7 @@ type LoadState struct {
 }
 
 // Loads lists the loads in the order of their start. No step may run meanwhile.
-func (e *Env) Loads() []LoadState {
+func (e *TrafficEnv) Loads() []LoadState {
 	return xslices.Map(e.allLoads(), func(l *load.Load) LoadState {
 		return LoadState{ID: l.ID(), IsWriting: l.Retries(), IsEndless: l.IsEndless()}
 	})

@@ -28,7 +28,7 @@ func init() {
 		name: "load.rate", risk: spec.Additive, disturbs: true, undo: "load.restore_rate",
 		doc:     "Change the rate of a running load. With `for` or `while` it is a spike.",
 		command: "<have the producer send {rate} records/s to each topic>", note: "{total} records/s",
-	}, func(_ context.Context, env *Env, in loadRateInputs) (loadRateOutputs, error) {
+	}, func(_ context.Context, env *TrafficEnv, in loadRateInputs) (loadRateOutputs, error) {
 		if l, err := env.load(in.Load); err == nil && !l.Sending() {
 			return loadRateOutputs{}, fmt.Errorf("load %s has ended, and sends at no rate: start another one", l.ID())
 		}
@@ -37,12 +37,12 @@ func init() {
 	define(meta{
 		name: "load.restore_rate", risk: spec.Additive, doc: "Give a load the rate that it had before load.rate.",
 		command: "<have the producer send at its former rate>", note: "{total} records/s",
-	}, func(_ context.Context, env *Env, in loadRestoreRateInputs) (loadRateOutputs, error) {
+	}, func(_ context.Context, env *TrafficEnv, in loadRestoreRateInputs) (loadRateOutputs, error) {
 		return setRate(env, in.Load, in.Previous)
 	}, nil)
 }
 
-func setRate(env *Env, id string, rate int64) (loadRateOutputs, error) {
+func setRate(env *TrafficEnv, id string, rate int64) (loadRateOutputs, error) {
 	l, err := env.load(id)
 	if err != nil {
 		return loadRateOutputs{}, err

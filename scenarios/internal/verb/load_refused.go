@@ -36,7 +36,7 @@ func refusedOutputs(l *load.Load, w verdict.Window) []string {
 }
 
 // RefusalSince is refusalIn for any load, and for a wait that lasts until now.
-func (e *Env) RefusalSince(began time.Time) string {
+func (e *TrafficEnv) RefusalSince(began time.Time) string {
 	e.mu.Lock()
 	loads := slices.Clone(e.loads)
 	e.mu.Unlock()

@@ -57,10 +57,10 @@ func TestADeletionExplainsNoMoreThanWasAskedFor(t *testing.T) {
 		"topics delete-records orders --before 1h":               {0: 7, 1: 20},
 		"topics describe orders":                                 nil,
 	} {
-		env := &Env{Recorder: history.NewRecorder()}
+		env := NewEnv(Config{Recorder: history.NewRecorder()})
 		sent := env.Recorder.BeginSend(history.Send{Slot: history.Slot{Topic: "orders"}})
 		env.Recorder.EndSend(sent, history.OK, 0, 7, -1, -1, nil)
-		err := env.watchTopics(t.Context(), map[string]any{"command": command})(answer)
+		err := env.Traffic.watchTopics(t.Context(), map[string]any{"command": command})(answer)
 		if got := env.Recorder.Removals().Of("orders").DeletedBelow; err != nil || !maps.Equal(got, want) {
 			t.Errorf("%s: got %v, %v", command, got, err)
 		}

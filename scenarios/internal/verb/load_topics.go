@@ -22,9 +22,9 @@ import (
 )
 
 // createdTopics are those of the run's topics that exist by now.
-func (e *Env) createdTopics(ctx context.Context, bootstrap load.Bootstrap) ([]string, error) {
+func createdTopics(ctx context.Context, env *ClusterEnv, bootstrap load.Bootstrap) ([]string, error) {
 	var created []string
-	if len(e.Topics) > 0 {
+	if len(env.Topics) > 0 {
 		client, err := kgo.NewClient(bootstrap.Options()...)
 		if err != nil {
 			return nil, fmt.Errorf("make a client: %w", err)
@@ -34,7 +34,7 @@ func (e *Env) createdTopics(ctx context.Context, bootstrap load.Bootstrap) ([]st
 		if err != nil {
 			return nil, fmt.Errorf("list the topics: %w", err)
 		}
-		created = xslices.Filter(e.Topics, listed.Has)
+		created = xslices.Filter(env.Topics, listed.Has)
 	}
 	if len(created) == 0 {
 		return nil, errors.New("the run has created no topic: give topics, or put topic.create before this step")
@@ -45,7 +45,7 @@ func (e *Env) createdTopics(ctx context.Context, bootstrap load.Bootstrap) ([]st
 // watchTopics keeps the verdict true when a step changes topics that the run writes to. Many verbs can, such as an
 // admin command or a broker's new settings, so it goes by what the inputs mention. It is called before the step, and
 // what it returns is called with the step's outputs.
-func (e *Env) watchTopics(ctx context.Context, with map[string]any) (after func(outputs map[string]any) error) {
+func (e *TrafficEnv) watchTopics(ctx context.Context, with map[string]any) (after func(outputs map[string]any) error) {
 	var words []string
 	for _, input := range slices.Sorted(maps.Keys(with)) {
 		words = append(words, strings.Fields(spec.Format(with[input]))...)
@@ -56,21 +56,21 @@ func (e *Env) watchTopics(ctx context.Context, with map[string]any) (after func(
 	changesRetention := mentions("retention.") || mentions("cleanup.policy")
 	// Only a look before the step is sure to see the config that it replaces.
 	if changesRetention {
-		e.noteRetention(ctx)
+		noteRetention(ctx, e)
 	}
 	removes := changesRetention || slices.Contains(words, "delete-records")
 	if removes {
-		e.removers.begin(func() { e.noteStarts(ctx) })
+		e.removers.begin(func() { noteStarts(ctx, e) })
 	}
 	return func(outputs map[string]any) (err error) {
 		if removes {
 			defer e.removers.end()
 		}
 		if changesRetention {
-			e.noteRetention(ctx)
+			noteRetention(ctx, e)
 		}
 		if at := slices.Index(words, "delete-records"); at >= 0 {
-			e.noteDeletion(words[at+1:], outputs["json"])
+			noteDeletion(e, words[at+1:], outputs["json"])
 		}
 		if mentions("add-partitions") {
 			for _, l := range e.allLoads() {
@@ -81,18 +81,18 @@ func (e *Env) watchTopics(ctx context.Context, with map[string]any) (after func(
 	}
 }
 
-func (e *Env) noteRetention(ctx context.Context) {
-	for _, l := range e.allLoads() {
-		load.NoteRetention(ctx, e.bootstrapFor(l.ID()), l.Topics(), e.Recorder)
+func noteRetention(ctx context.Context, env *TrafficEnv) {
+	for _, l := range env.allLoads() {
+		load.NoteRetention(ctx, env.bootstrapFor(l.ID()), l.Topics(), env.Recorder)
 	}
-	for _, s := range e.allStreams() {
-		load.NoteRetention(ctx, e.bootstrap(), s.Topics(), e.Recorder)
+	for _, s := range env.allStreams() {
+		load.NoteRetention(ctx, env.bootstrap(), s.Topics(), env.Recorder)
 	}
 }
 
 // noteDeletion notes what `topics delete-records` has deleted, by its arguments and its answer. What a broker deletes
 // beyond the offset or the time that was asked for stays a loss.
-func (e *Env) noteDeletion(args []string, answer any) {
+func noteDeletion(env *TrafficEnv, args []string, answer any) {
 	topic, flags := "", map[string]string{}
 	for i := 0; i < len(args); i++ {
 		arg := strings.Trim(args[i], `"'`)
@@ -111,7 +111,7 @@ func (e *Env) noteDeletion(args []string, answer any) {
 	before, _ := userinput.ParsePosition(strings.Trim(flags["--before"], `"'`), time.Now(), time.Local) // The CLI took it.
 	var younger map[int32]int64
 	if before.Kind == userinput.AtTime {
-		younger = e.firstSentAfter(topic, before.Time)
+		younger = env.firstSentAfter(topic, before.Time)
 	}
 	for _, p := range objectsIn(answer, "partitions") {
 		index := numberIn(p["partition"])
@@ -125,13 +125,13 @@ func (e *Env) noteDeletion(args []string, answer any) {
 		if first, has := younger[int32(index)]; has {
 			start = min(start, first)
 		}
-		e.Recorder.Removals().Deleted(history.Slot{Topic: topic, Partition: int32(index)}, start)
+		env.Recorder.Removals().Deleted(history.Slot{Topic: topic, Partition: int32(index)}, start)
 	}
 }
 
 // firstSentAfter is, for each partition of a topic, the lowest offset of a record that was sent after a time. It leaves
 // out streams, whose records may have any timestamp.
-func (e *Env) firstSentAfter(topic string, at time.Time) map[int32]int64 {
+func (e *TrafficEnv) firstSentAfter(topic string, at time.Time) map[int32]int64 {
 	const rounding = 10 * time.Millisecond // of timestamps
 	h, first := e.Recorder.Live(), map[int32]int64{}
 	age := time.Since(at)

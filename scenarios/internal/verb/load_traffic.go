@@ -38,7 +38,7 @@ func init() {
 	}, loadTraffic, nil)
 }
 
-func loadTraffic(ctx context.Context, env *Env, in loadTrafficInputs) (out loadTrafficOutputs, err error) {
+func loadTraffic(ctx context.Context, env *TrafficEnv, in loadTrafficInputs) (out loadTrafficOutputs, err error) {
 	l, err := env.load(in.Load)
 	if err != nil {
 		return out, err
@@ -46,7 +46,7 @@ func loadTraffic(ctx context.Context, env *Env, in loadTrafficInputs) (out loadT
 	if in.Records == 0 && in.Lasts <= 0 {
 		return out, fmt.Errorf("got lasts %s, expected a time above zero, or records", in.Lasts)
 	}
-	traffic, took, err := env.countTraffic(ctx, l, in)
+	traffic, took, err := countTraffic(ctx, env.ClusterEnv, l, in)
 	if err != nil {
 		return out, fmt.Errorf("load %s: %d records were counted: %w", l.ID(), traffic.Total(), err)
 	}
@@ -65,17 +65,17 @@ func loadTraffic(ctx context.Context, env *Env, in loadTrafficInputs) (out loadT
 	return out, l.Err()
 }
 
-func (e *Env) countTraffic(
-	ctx context.Context, l *load.Load, in loadTrafficInputs,
+func countTraffic(
+	ctx context.Context, env *ClusterEnv, l *load.Load, in loadTrafficInputs,
 ) (traffic verdict.Traffic, took time.Duration, err error) {
-	from := e.Recorder.Now()
+	from := env.Recorder.Now()
 	if in.Records == 0 {
 		err = sleep.For(ctx, in.Lasts)
-		return verdict.TrafficBetween(e.Recorder.Live(), l.ID(), from, from+int64(in.Lasts)), in.Lasts, err
+		return verdict.TrafficBetween(env.Recorder.Live(), l.ID(), from, from+int64(in.Lasts)), in.Lasts, err
 	}
 	// So many new records are acknowledged after this wait, but a slow broker may still owe some of the first ones.
 	for err = l.WaitMore(ctx, in.Records); ; err = sleep.For(ctx, windowEvery) {
-		h := e.Recorder.Live()
+		h := env.Recorder.Live()
 		if traffic, isWhole := verdict.TrafficOfNext(h, l.ID(), from, in.Records); isWhole || err != nil {
 			return traffic, time.Duration(h.Until - from), err
 		}

@@ -50,7 +50,7 @@ func init() {
 	}, loadWait, nil)
 }
 
-func loadWait(ctx context.Context, env *Env, in loadWaitInputs) (out loadWaitOutputs, err error) {
+func loadWait(ctx context.Context, env *TrafficEnv, in loadWaitInputs) (out loadWaitOutputs, err error) {
 	l, err := env.load(in.Load)
 	if err != nil {
 		return out, err
@@ -81,7 +81,7 @@ func loadWait(ctx context.Context, env *Env, in loadWaitInputs) (out loadWaitOut
 	if err != nil && out.ErrorCounts != "" {
 		err = fmt.Errorf("%w (%s)", err, out.ErrorCounts)
 	}
-	if err = env.explained(ctx, err); err != nil && isLate {
+	if err = explainStall(ctx, env.ClusterEnv, err); err != nil && isLate {
 		out.Why = strings.Replace(err.Error(), ": "+context.DeadlineExceeded.Error(), " after "+in.Within.String(), 1)
 		return out, nil
 	}

@@ -15,8 +15,8 @@ const (
 )
 
 // requireLogins makes the user of this run, and has the cluster serve only those who may.
-func (e *Env) requireLogins(ctx context.Context) error {
-	admin, err := e.Admin()
+func requireLogins(ctx context.Context, env *ClusterEnv) error {
+	admin, err := env.Admin()
 	if err != nil {
 		return err
 	}

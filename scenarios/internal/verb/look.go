@@ -34,16 +34,16 @@ func (r *removers) end() {
 }
 
 // noteStarts notes where the logs of all loads and streams start.
-func (e *Env) noteStarts(ctx context.Context) {
+func noteStarts(ctx context.Context, env *TrafficEnv) {
 	var largest int64 // of all writers, since they may share a topic
-	for _, l := range e.allLoads() {
+	for _, l := range env.allLoads() {
 		largest = max(largest, l.Largest())
 	}
-	for _, s := range e.allStreams() {
+	for _, s := range env.allStreams() {
 		largest = streamRecordMax
-		load.NoteStarts(ctx, e.bootstrap(), s.Topics(), largest, e.Recorder)
+		load.NoteStarts(ctx, env.bootstrap(), s.Topics(), largest, env.Recorder)
 	}
-	for _, l := range e.loadsInCluster() {
-		load.NoteStarts(ctx, e.bootstrapFor(l.ID()), l.Topics(), largest, e.Recorder)
+	for _, l := range env.loadsInCluster() {
+		load.NoteStarts(ctx, env.bootstrapFor(l.ID()), l.Topics(), largest, env.Recorder)
 	}
 }

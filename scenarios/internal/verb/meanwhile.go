@@ -139,7 +139,7 @@ func operationEnded(ctx context.Context, asked time.Time, op *adminv1.Operation)
 }
 
 // inTurn makes a call to the setup, whose methods may be called from one goroutine at a time.
-func (e *Env) inTurn(ctx context.Context, call func() error) error {
+func (e *ProcessEnv) inTurn(ctx context.Context, call func() error) error {
 	e.turn.Lock()
 	defer e.turn.Unlock()
 	underWay(ctx)
@@ -147,7 +147,7 @@ func (e *Env) inTurn(ctx context.Context, call func() error) error {
 }
 
 // hitInTurn is inTurn for a fault that is injected at once. It counts as under way only when that is certain.
-func (e *Env) hitInTurn(ctx context.Context, inject func() error) error {
+func (e *ProcessEnv) hitInTurn(ctx context.Context, inject func() error) error {
 	e.turn.Lock()
 	defer e.turn.Unlock()
 	err := inject()
@@ -158,7 +158,7 @@ func (e *Env) hitInTurn(ctx context.Context, inject func() error) error {
 }
 
 // valueInTurn is inTurn for a call with a result.
-func valueInTurn[T any](ctx context.Context, e *Env, call func() (T, error)) (value T, err error) {
+func valueInTurn[T any](ctx context.Context, e *ProcessEnv, call func() (T, error)) (value T, err error) {
 	err = e.inTurn(ctx, func() error {
 		value, err = call()
 		return err
@@ -166,17 +166,17 @@ func valueInTurn[T any](ctx context.Context, e *Env, call func() (T, error)) (va
 	return value, err
 }
 
-func (e *Env) killBroker(ctx context.Context, name string) error {
+func (e *ProcessEnv) killBroker(ctx context.Context, name string) error {
 	return e.endProcess(name, func() error {
 		return e.hitInTurn(ctx, func() error { return e.Cluster.Kill(ctx, name) })
 	})
 }
 
-func (e *Env) startBroker(ctx context.Context, name string) (*setups.Exit, error) {
+func (e *ProcessEnv) startBroker(ctx context.Context, name string) (*setups.Exit, error) {
 	defer e.takeProcesses(name)(false)
 	return valueInTurn(ctx, e, func() (*setups.Exit, error) { return e.Cluster.Start(ctx, name) })
 }
 
-func (e *Env) joinBroker(ctx context.Context, joiner setups.Joiner, how setups.Joining) (setups.Broker, error) {
+func (e *ProcessEnv) joinBroker(ctx context.Context, joiner setups.Joiner, how setups.Joining) (setups.Broker, error) {
 	return valueInTurn(ctx, e, func() (setups.Broker, error) { return joiner.Join(ctx, how) })
 }

@@ -41,10 +41,12 @@ func TestOverlapEndsWithTheOperationNotWithItsStep(t *testing.T) {
 }
 
 func TestAFaultThatWaitsForItsTurnDoesNotOverlap(t *testing.T) {
-	env, host, fault := &Env{}, NewSpan(nil), NewSpan(nil)
+	env, host, fault := NewEnv(Config{}), NewSpan(nil), NewSpan(nil)
 	done := make(chan error)
-	err := env.inTurn(WithStep(t.Context(), "host", host), func() error {
-		go func() { done <- env.hitInTurn(WithStep(t.Context(), "fault", fault), func() error { return nil }) }()
+	err := env.Processes.inTurn(WithStep(t.Context(), "host", host), func() error {
+		go func() {
+			done <- env.Processes.hitInTurn(WithStep(t.Context(), "fault", fault), func() error { return nil })
+		}()
 		host.Close()
 		return nil
 	})

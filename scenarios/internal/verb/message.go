@@ -144,7 +144,7 @@ func init() {
 }
 
 // stream finds a stream, or makes it.
-func (e *Env) stream(id string, make bool) (*load.Stream, error) {
+func (e *TrafficEnv) stream(id string, make bool) (*load.Stream, error) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if s, ok := e.streams[id]; ok {
@@ -163,7 +163,7 @@ func (e *Env) stream(id string, make bool) (*load.Stream, error) {
 }
 
 // bootstrapOf has the Kafka addresses of one broker, or of all that run.
-func (e *Env) bootstrapOf(via string) (load.Bootstrap, error) {
+func (e *ClusterEnv) bootstrapOf(via string) (load.Bootstrap, error) {
 	bootstrap := e.bootstrap()
 	if via != "" {
 		b, err := e.broker(via)
@@ -176,7 +176,7 @@ func (e *Env) bootstrapOf(via string) (load.Bootstrap, error) {
 	return bootstrap, nil
 }
 
-func messageProduce(ctx context.Context, env *Env, in produceInputs) (produceOutputs, error) {
+func messageProduce(ctx context.Context, env *TrafficEnv, in produceInputs) (produceOutputs, error) {
 	out := produceOutputs{Stream: in.Stream, Error: "none", Errors: []string{}, FirstOffset: -1, LastOffset: -1}
 	bootstrap, err := env.bootstrapOf(in.Via)
 	if err != nil {
@@ -228,7 +228,7 @@ func (out *produceOutputs) add(sent load.Sent, errors map[string]int64) {
 	}
 }
 
-func messageConsume(ctx context.Context, env *Env, in consumeInputs) (consumeOutputs, error) {
+func messageConsume(ctx context.Context, env *TrafficEnv, in consumeInputs) (consumeOutputs, error) {
 	out := consumeOutputs{First: -1, Last: -1, Positions: []int64{}}
 	bootstrap, err := env.bootstrapOf(in.Via)
 	if err != nil {
@@ -245,7 +245,7 @@ func messageConsume(ctx context.Context, env *Env, in consumeInputs) (consumeOut
 	return out, err
 }
 
-func messageCompare(ctx context.Context, env *Env, in compareInputs) (compareOutputs, error) {
+func messageCompare(ctx context.Context, env *TrafficEnv, in compareInputs) (compareOutputs, error) {
 	out := compareOutputs{Codecs: []string{}}
 	bootstrap, err := env.bootstrapOf(in.Via)
 	if err != nil {
@@ -256,7 +256,7 @@ func messageCompare(ctx context.Context, env *Env, in compareInputs) (compareOut
 		return out, err
 	}
 	start := time.Now()
-	read, kinds, err := s.Read(ctx, env.withVerdictLogin(bootstrap), in.Drained)
+	read, kinds, err := s.Read(ctx, withVerdictLogin(env.ClusterEnv, bootstrap), in.Drained)
 	if err != nil {
 		return out, err
 	}
@@ -280,7 +280,7 @@ func messageCompare(ctx context.Context, env *Env, in compareInputs) (compareOut
 	return out, nil
 }
 
-func messageRepeat(ctx context.Context, env *Env, in repeatInputs) (repeatOutputs, error) {
+func messageRepeat(ctx context.Context, env *ClusterEnv, in repeatInputs) (repeatOutputs, error) {
 	out := repeatOutputs{Written: in.Batches * in.Records, LogEnd: -1}
 	bootstrap, err := env.bootstrapOf("")
 	if err != nil {

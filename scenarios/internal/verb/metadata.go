@@ -76,7 +76,7 @@ func init() {
 	}, withAdmin(topicDelete), nil)
 }
 
-func metadataCompare(ctx context.Context, env *Env, in metadataInputs) (metadataOutputs, error) {
+func metadataCompare(ctx context.Context, env *ClusterEnv, in metadataInputs) (metadataOutputs, error) {
 	out := metadataOutputs{Names: []string{}, IDs: []string{}, Errors: []string{}, Difference: "none"}
 	var first []string
 	firstName := ""
@@ -183,7 +183,7 @@ func (out *metadataOutputs) describe(m *kmsg.MetadataResponse) {
 	}
 }
 
-func namespaceCreate(ctx context.Context, env *Env, in namespaceInputs) (namespaceInputs, error) {
+func namespaceCreate(ctx context.Context, env *ClusterEnv, in namespaceInputs) (namespaceInputs, error) {
 	admin, err := env.Admin()
 	if err != nil {
 		return in, err
@@ -195,7 +195,7 @@ func namespaceCreate(ctx context.Context, env *Env, in namespaceInputs) (namespa
 	return in, nil
 }
 
-func namespaceDelete(ctx context.Context, env *Env, in namespaceDeleteInputs) (namespaceInputs, error) {
+func namespaceDelete(ctx context.Context, env *ClusterEnv, in namespaceDeleteInputs) (namespaceInputs, error) {
 	out := namespaceInputs{Name: in.Name}
 	admin, err := env.Admin()
 	if err != nil {
@@ -214,7 +214,7 @@ func isKind(err error, kind adminv1.Refusal_Kind) bool {
 	return r != nil && r.Kind == kind
 }
 
-func topicDelete(ctx context.Context, _ *Env, admin *client.Client, in deleteInputs) (deleteOutputs, error) {
+func topicDelete(ctx context.Context, _ *ClusterEnv, admin *client.Client, in deleteInputs) (deleteOutputs, error) {
 	var out deleteOutputs
 	for i := range in.Count {
 		name := in.Name

@@ -25,11 +25,11 @@ func init() {
 	}, brokersMetric, nil)
 }
 
-func brokersMetric(ctx context.Context, env *Env, in metricInputs) (out metricOutputs, err error) {
+func brokersMetric(ctx context.Context, env *ClusterEnv, in metricInputs) (out metricOutputs, err error) {
 	if len(env.running()) == 0 {
 		return out, errors.New("no broker runs")
 	}
-	err = env.eachMetricsPage(ctx, func(b setups.Broker, page string) error {
+	err = eachMetricsPage(ctx, env, func(b setups.Broker, page string) error {
 		value, ok := metricOf(page, in.Name)
 		if !ok {
 			return fmt.Errorf("%s has no metric %s: write it as /metrics does, with all its labels", b.Name, in.Name)

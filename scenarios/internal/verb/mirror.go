@@ -50,7 +50,7 @@ func (in createInputs) mirrorName(topic string) string {
 }
 
 // readTopic learns the form and the traffic of a topic. It only reads, and in no group.
-func readTopic(ctx context.Context, env *Env, name string) (mirrored, error) {
+func readTopic(ctx context.Context, env *ClusterEnv, name string) (mirrored, error) {
 	admin, err := env.kafkaAdmin()
 	if err != nil {
 		return mirrored{}, err
@@ -114,16 +114,16 @@ func readTopic(ctx context.Context, env *Env, name string) (mirrored, error) {
 	if rate > mirrorRateMax {
 		env.Say(fmt.Sprintf("%s gets %d records a second, its mirror %d", name, rate, mirrorRateMax))
 	}
-	out.shape.Sizes, err = env.sizes(ctx, name, newest, expected)
+	out.shape.Sizes, err = recordSizes(ctx, env, name, newest, expected)
 	return out, err
 }
 
-// sizes reads how large records are, from the offsets given.
-func (e *Env) sizes(ctx context.Context, topic string, from map[int32]kgo.Offset, expected int) ([]int, error) {
+// recordSizes reads how large records are, from the offsets given.
+func recordSizes(ctx context.Context, env *ClusterEnv, topic string, from map[int32]kgo.Offset, expected int) ([]int, error) {
 	if expected == 0 {
 		return nil, nil
 	}
-	reader, err := kgo.NewClient(append(e.bootstrap().Options(), kgo.ClientID("ister-scenario"), kgo.KeepControlRecords(),
+	reader, err := kgo.NewClient(append(env.bootstrap().Options(), kgo.ClientID("ister-scenario"), kgo.KeepControlRecords(),
 		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: from}))...)
 	if err != nil {
 		return nil, fmt.Errorf("read records of topic %s: %w", topic, err)
@@ -149,8 +149,8 @@ func (e *Env) sizes(ctx context.Context, topic string, from map[int32]kgo.Offset
 }
 
 // createMirror creates a topic like another, and has loads send to it as others send to that one.
-func createMirror(ctx context.Context, env *Env, name, like string) (full, kafka string, refused bool, err error) {
-	m, err := readTopic(ctx, env, like)
+func createMirror(ctx context.Context, env *TrafficEnv, name, like string) (full, kafka string, refused bool, err error) {
+	m, err := readTopic(ctx, env.ClusterEnv, like)
 	if err != nil {
 		return "", "", true, err
 	}
@@ -175,7 +175,7 @@ func createMirror(ctx context.Context, env *Env, name, like string) (full, kafka
 }
 
 // shapesOf are the shapes of the traffic of topics; nil where none is a mirror.
-func (e *Env) shapesOf(topics []string, usual load.Shape) []load.Shape {
+func (e *TrafficEnv) shapesOf(topics []string, usual load.Shape) []load.Shape {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	out := make([]load.Shape, len(topics))

@@ -34,7 +34,7 @@ func init() {
 	}, brokerMistake, nil)
 }
 
-func brokerMistake(ctx context.Context, env *Env, in mistakeInputs) (mistakeOutputs, error) {
+func brokerMistake(ctx context.Context, env *ProcessEnv, in mistakeInputs) (mistakeOutputs, error) {
 	cluster, ok := setups.As[setups.Mistaker](env.Cluster)
 	if !ok {
 		return mistakeOutputs{ExitCode: -1}, &EnvironmentError{fmt.Errorf("start %s wrongly (%s): this setup does not; use the setup process", in.Broker, in.Mistake)}

@@ -56,7 +56,7 @@ func init() {
 	}, offsetsEpoch, nil)
 }
 
-func (e *Env) kafka(via string) (*kgo.Client, error) {
+func (e *ClusterEnv) kafka(via string) (*kgo.Client, error) {
 	bootstrap, err := e.bootstrapOf(via)
 	if err != nil {
 		return nil, err
@@ -68,7 +68,7 @@ func (e *Env) kafka(via string) (*kgo.Client, error) {
 	return client, nil
 }
 
-func offsetsList(ctx context.Context, env *Env, in offsetsInputs) (offsetsOutputs, error) {
+func offsetsList(ctx context.Context, env *ClusterEnv, in offsetsInputs) (offsetsOutputs, error) {
 	out := offsetsOutputs{Offsets: []int64{}, Epochs: []int64{}, Times: []int64{}, Errors: []string{}}
 	client, err := env.kafka(in.Via)
 	if err != nil {
@@ -129,7 +129,7 @@ func (out *offsetsOutputs) add(partitions map[int32]kadm.ListedOffset) {
 	}
 }
 
-func offsetsEpoch(ctx context.Context, env *Env, in epochEndInputs) (epochEndOutputs, error) {
+func offsetsEpoch(ctx context.Context, env *ClusterEnv, in epochEndInputs) (epochEndOutputs, error) {
 	out := epochEndOutputs{End: -1, Epoch: -1, Error: "none"}
 	client, err := env.kafka("")
 	if err != nil {

@@ -12,7 +12,7 @@ type resource interface {
 func owned[T any, P interface {
 	*T
 	resource
-}](e *Env) P {
+}](e *ClusterEnv) P {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	for _, r := range e.resources {
@@ -26,7 +26,7 @@ func owned[T any, P interface {
 }
 
 // closeResources closes what owned handed out, the newest first.
-func (e *Env) closeResources() {
+func (e *ClusterEnv) closeResources() {
 	e.mu.Lock()
 	resources := e.resources
 	e.resources = nil

@@ -78,7 +78,7 @@ func (s *sampled) close() {
 	*s = sampled{}
 }
 
-func partitionsSample(ctx context.Context, env *Env, in sampleInputs) (sampleOutputs, error) {
+func partitionsSample(ctx context.Context, env *ClusterEnv, in sampleInputs) (sampleOutputs, error) {
 	s, start := owned[sampled](env), time.Now()
 	s.close()
 	names := runfile.ParseCompared(in.Names)
@@ -114,7 +114,7 @@ func partitionsSample(ctx context.Context, env *Env, in sampleInputs) (sampleOut
 	return out, nil
 }
 
-func partitionsCompare(ctx context.Context, env *Env, in compareSamplesInputs) (compareSamplesOutputs, error) {
+func partitionsCompare(ctx context.Context, env *ClusterEnv, in compareSamplesInputs) (compareSamplesOutputs, error) {
 	s := owned[sampled](env)
 	switch {
 	case !s.hasBegun:

@@ -67,13 +67,13 @@ func init() {
 	}, pick, nil)
 }
 
-func runWait(ctx context.Context, _ *Env, in waitInputs) (waitOutputs, error) {
+func runWait(ctx context.Context, _ *ClusterEnv, in waitInputs) (waitOutputs, error) {
 	start := time.Now()
 	err := sleep.For(ctx, in.For)
 	return waitOutputs{TookMS: since(start)}, err
 }
 
-func clusterInSync(ctx context.Context, env *Env, in inSyncInputs) (inSyncOutputs, error) {
+func clusterInSync(ctx context.Context, env *ClusterEnv, in inSyncInputs) (inSyncOutputs, error) {
 	start := time.Now()
 	bounded, cancel := context.WithTimeout(ctx, in.Within)
 	defer cancel()
@@ -82,7 +82,7 @@ func clusterInSync(ctx context.Context, env *Env, in inSyncInputs) (inSyncOutput
 		if err != nil {
 			return false, err.Error(), nil
 		}
-		if name := env.takenOut(now.Active); name != "" {
+		if name := takenOut(env, now.Active); name != "" {
 			return false, name + " is stopped, frozen or cut off", nil
 		}
 		return settled(now)
@@ -94,7 +94,7 @@ func clusterInSync(ctx context.Context, env *Env, in inSyncInputs) (inSyncOutput
 	return out, err
 }
 
-func pick(ctx context.Context, env *Env, in pickInputs) (pickOutputs, error) {
+func pick(ctx context.Context, env *ClusterEnv, in pickInputs) (pickOutputs, error) {
 	if in.Topic == "" && (in.Role == "leader" || in.Role == "follower") {
 		return pickOutputs{}, fmt.Errorf("pick the %s of which topic: give topic", in.Role)
 	}
@@ -151,11 +151,11 @@ func candidatesOf(role string, now statusOutputs, where topicOutputs) []int64 {
 
 // takenOut is one of these nodes that the run has stopped, frozen or cut off, or "". The controller takes a moment to
 // notice, and reports it as in sync until then.
-func (e *Env) takenOut(nodes []int64) string {
-	_, isBorrowed := e.Cluster.(setups.Borrowed) // Its owner may have started the broker again.
+func takenOut(env *ClusterEnv, nodes []int64) string {
+	_, isBorrowed := env.Cluster.(setups.Borrowed) // Its owner may have started the broker again.
 	for _, id := range nodes {
-		name, isKnown := e.NameOf(id)
-		if isKnown && (e.faults.isolates(name) || !isBorrowed && !e.runs(name)) {
+		name, isKnown := env.NameOf(id)
+		if isKnown && (env.faults.isolates(name) || !isBorrowed && !env.runs(name)) {
 			return name
 		}
 	}

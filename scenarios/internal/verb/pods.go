@@ -36,7 +36,7 @@ func init() {
 		name: "pods.scale", needs: needs, risk: spec.Destructive, disturbs: true, doc: "Change the wanted number of pods, and wait until the cluster has that many brokers.",
 		command: "kubectl scale statefulset/ister --replicas={brokers} && kubectl rollout status statefulset/ister",
 		note:    "{ready} brokers",
-	}, func(ctx context.Context, env *Env, in podScaleInputs) (podOutputs, error) {
+	}, func(ctx context.Context, env *ProcessEnv, in podScaleInputs) (podOutputs, error) {
 		names := namesOf(env.Cluster.Brokers())
 		defer env.takeProcesses(names[min(len(names), int(in.Brokers)):]...)(false)
 		return orchestrate(ctx, env, in.Within, func(c setups.Orchestrated) error { return c.Scale(ctx, int(in.Brokers)) })
@@ -45,7 +45,7 @@ func init() {
 		name: "pods.restart", needs: needs, risk: spec.Disruptive, disturbs: true, doc: "Have every pod restart, one after the other, and wait until all have.",
 		command: "kubectl rollout restart statefulset/ister && kubectl rollout status statefulset/ister",
 		note:    "{ready} brokers",
-	}, func(ctx context.Context, env *Env, in podRestartInputs) (podOutputs, error) {
+	}, func(ctx context.Context, env *ProcessEnv, in podRestartInputs) (podOutputs, error) {
 		defer env.takeProcesses(namesOf(env.Cluster.Brokers())...)(false)
 		return orchestrate(ctx, env, in.Within, func(c setups.Orchestrated) error { return c.Restart(ctx) })
 	}, nil)
@@ -53,14 +53,14 @@ func init() {
 		name: "pods.lose", needs: needs, risk: spec.Destructive, disturbs: true, doc: "Simulate the loss of a pod's machine, with or without its volume, and wait until the pod is back on another one.",
 		command: "kubectl delete pod <pod of {broker}> --grace-period=0 --force; with a lost disk before that: kubectl delete pvc data-<pod> --wait=false",
 		note:    "{ready} brokers",
-	}, func(ctx context.Context, env *Env, in podLoseInputs) (podOutputs, error) {
+	}, func(ctx context.Context, env *ProcessEnv, in podLoseInputs) (podOutputs, error) {
 		defer env.takeProcesses(in.Broker)(false)
 		return orchestrate(ctx, env, in.Within, func(c setups.Orchestrated) error { return c.Lose(ctx, in.Broker, in.Disk) })
 	}, nil)
 }
 
 // orchestrate has Kubernetes change something, and waits until it has.
-func orchestrate(ctx context.Context, env *Env, within time.Duration, change func(setups.Orchestrated) error) (podOutputs, error) {
+func orchestrate(ctx context.Context, env *ProcessEnv, within time.Duration, change func(setups.Orchestrated) error) (podOutputs, error) {
 	var out podOutputs
 	c, ok := setups.As[setups.Orchestrated](env.Cluster)
 	if !ok {

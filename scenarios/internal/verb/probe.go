@@ -64,7 +64,7 @@ func init() {
 	}, adminRead, nil)
 }
 
-func brokerProbe(ctx context.Context, env *Env, _ none) (probeOutputs, error) {
+func brokerProbe(ctx context.Context, env *ClusterEnv, _ none) (probeOutputs, error) {
 	out := probeOutputs{Difference: "none", Voters: []int64{}, NodeIDs: []int64{}, Versions: []string{}}
 	versions, ids := map[string]bool{}, map[int64]bool{}
 	var identities []string
@@ -171,7 +171,7 @@ func getPage(ctx context.Context, page string, secure *tls.Config) (string, erro
 	return string(body), err
 }
 
-func askStatus(ctx context.Context, env *Env, name string) (*adminv1.GetStatusResponse, error) {
+func askStatus(ctx context.Context, env *ClusterEnv, name string) (*adminv1.GetStatusResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	admin, err := env.AdminOf(name)
@@ -222,7 +222,7 @@ func readQuestions(c *client.Client, brokers []int64, topics []string) []questio
 // describedMax bounds the topics that admin.read asks every broker about.
 const describedMax = 20
 
-func adminRead(ctx context.Context, env *Env, _ none) (adminReadOutputs, error) {
+func adminRead(ctx context.Context, env *ClusterEnv, _ none) (adminReadOutputs, error) {
 	out := adminReadOutputs{Failed: []string{}, Slowest: "none"}
 	now, err := status(ctx, env, none{})
 	if err != nil {

@@ -94,14 +94,14 @@ func init() {
 	}, brokerRestart, nil)
 }
 
-func brokerStart(ctx context.Context, env *Env, in ownSettings) (brokerOutputs, error) {
-	if _, live, err := env.splitSettings(in.Settings); err != nil {
+func brokerStart(ctx context.Context, env *ProcessEnv, in ownSettings) (brokerOutputs, error) {
+	if _, live, err := splitSettings(env.ClusterEnv, in.Settings); err != nil {
 		return brokerOutputs{}, err
 	} else if len(live) > 0 {
 		return brokerOutputs{}, errNoMemberYet
 	}
 	b, err := valueInTurn(ctx, env, func() (setups.Broker, error) {
-		if _, err := env.configure(env.nextBroker(), in); err != nil {
+		if _, err := env.configure(nextBroker(env.ClusterEnv), in); err != nil {
 			return setups.Broker{}, err
 		}
 		return env.Cluster.Add(ctx)
@@ -117,7 +117,7 @@ var errNoMemberYet = &badInput{
 }
 
 // brokersNamed splits an input that Resolve has made, and refuses a name that no broker has.
-func (e *Env) brokersNamed(input string) ([]string, error) {
+func (e *ClusterEnv) brokersNamed(input string) ([]string, error) {
 	names := splitBrokers(input)
 	if len(names) == 0 {
 		return nil, errors.New("no broker is named")
@@ -130,7 +130,7 @@ func (e *Env) brokersNamed(input string) ([]string, error) {
 	return names, nil
 }
 
-func brokerStop(ctx context.Context, env *Env, in stopInputs) (stopOutputs, error) {
+func brokerStop(ctx context.Context, env *ProcessEnv, in stopInputs) (stopOutputs, error) {
 	start := time.Now()
 	out := stopOutputs{Broker: in.Broker, Stopped: []string{}}
 	names, err := env.brokersNamed(in.Broker)
@@ -153,7 +153,7 @@ func brokerStop(ctx context.Context, env *Env, in stopInputs) (stopOutputs, erro
 	return out, nil
 }
 
-func brokerKill(ctx context.Context, env *Env, in brokerInputs) (stopOutputs, error) {
+func brokerKill(ctx context.Context, env *ProcessEnv, in brokerInputs) (stopOutputs, error) {
 	start := time.Now()
 	out := stopOutputs{Broker: in.Broker, Stopped: []string{}, ExitCode: -1, Signal: "killed"}
 	names, err := env.brokersNamed(in.Broker)
@@ -169,7 +169,7 @@ func brokerKill(ctx context.Context, env *Env, in brokerInputs) (stopOutputs, er
 	return out, nil
 }
 
-func brokerRestart(ctx context.Context, env *Env, in restartInputs) (restartOutputs, error) {
+func brokerRestart(ctx context.Context, env *FaultEnv, in restartInputs) (restartOutputs, error) {
 	names, err := env.brokersNamed(in.Broker)
 	if err != nil {
 		return restartOutputs{}, err
@@ -188,23 +188,23 @@ func brokerRestart(ctx context.Context, env *Env, in restartInputs) (restartOutp
 	if isUndo {
 		names, in.Within = in.Stopped, max(in.Within, returnWait)
 	} else if running := xslices.Filter(names, env.runs); len(running) > 0 {
-		handle, err := env.BeginDisturbance(ctx, "broker.restart", in.Broker)
+		handle, err := env.Traffic.BeginDisturbance(ctx, "broker.restart", in.Broker)
 		defer env.Recorder.EndDisturbance(handle)
-		if err = errors.Join(err, env.shutDown(ctx, running)); err != nil {
+		if err = errors.Join(err, env.Processes.shutDown(ctx, running)); err != nil {
 			return restartOutputs{}, err
 		}
 	}
-	out, err := env.bringBack(ctx, names, in.Within, isUndo)
+	out, err := env.Processes.bringBack(ctx, names, in.Within, isUndo)
 	for _, name := range names {
 		if err == nil && out.Back {
-			err = env.alterSettings(ctx, name, live)
+			err = alterSettings(ctx, env.ClusterEnv, name, live)
 		}
 	}
 	return out, err
 }
 
 // thawAndStop ends a broker in order, which one that is frozen could not do.
-func (e *Env) thawAndStop(ctx context.Context, name string, grace time.Duration) (exit setups.Exit, err error) {
+func (e *ProcessEnv) thawAndStop(ctx context.Context, name string, grace time.Duration) (exit setups.Exit, err error) {
 	stop := func() (err error) {
 		if e.faults.has(name, faultPause) {
 			if err := e.Cluster.Resume(name); err != nil {
@@ -219,7 +219,7 @@ func (e *Env) thawAndStop(ctx context.Context, name string, grace time.Duration)
 }
 
 // shutDown ends brokers that run, and are to start again.
-func (e *Env) shutDown(ctx context.Context, names []string) error {
+func (e *ProcessEnv) shutDown(ctx context.Context, names []string) error {
 	for _, name := range names {
 		exit, err := e.thawAndStop(ctx, name, restartGrace)
 		if hadEnded(err) {
@@ -237,7 +237,7 @@ func (e *Env) shutDown(ctx context.Context, names []string) error {
 
 // bringBack starts those of the brokers that do not run, and then waits for all: none is ready before a majority has
 // started. With skipsHopeless it does not wait for one that cannot be ready. The outputs tell of the first that fails.
-func (e *Env) bringBack(
+func (e *ProcessEnv) bringBack(
 	ctx context.Context, names []string, within time.Duration, skipsHopeless bool,
 ) (out restartOutputs, err error) {
 	out = restartOutputs{Back: true, Serves: true}
@@ -276,14 +276,14 @@ func (e *Env) bringBack(
 		if !out.Back {
 			break
 		}
-		obstacle := e.obstacleToReady(name)
+		obstacle := obstacleToReady(e.ClusterEnv, name)
 		if obstacle == "" || !skipsHopeless {
 			if serves, _ := e.ready(wait, name); serves {
 				continue
 			}
 		}
 		out.Serves, out.Exited, out.Says = false, !e.runs(name), e.lastLine(name)
-		if obstacle = e.obstacleToReady(name); obstacle != "" && !out.Exited {
+		if obstacle = obstacleToReady(e.ClusterEnv, name); obstacle != "" && !out.Exited {
 			out.Says = obstacle
 		} else {
 			out.Back = false
@@ -294,11 +294,11 @@ func (e *Env) bringBack(
 }
 
 // obstacleToReady says which faults of the run keep a broker from being ready, or is "".
-func (e *Env) obstacleToReady(name string) string {
-	all := namesOf(e.Cluster.Brokers())
-	present := xslices.Count(all, func(other string) bool { return e.runs(other) && !e.faults.has(other, faultCut, faultPause) })
+func obstacleToReady(env *ClusterEnv, name string) string {
+	all := namesOf(env.Cluster.Brokers())
+	present := xslices.Count(all, func(other string) bool { return env.runs(other) && !env.faults.has(other, faultCut, faultPause) })
 	switch {
-	case e.faults.has(name, faultCut, faultPause, faultDisk):
+	case env.faults.has(name, faultCut, faultPause, faultDisk):
 		return name + " runs, and still has a fault"
 	case 2*present <= len(all):
 		return fmt.Sprintf("%s runs, and only %d of %d brokers can reach each other", name, present, len(all))
@@ -307,13 +307,13 @@ func (e *Env) obstacleToReady(name string) string {
 }
 
 // runs reports whether a broker's process runs.
-func (e *Env) runs(name string) bool {
+func (e *ClusterEnv) runs(name string) bool {
 	b, err := e.broker(name)
 	return err == nil && b.Running
 }
 
 // ready waits until a broker is ready, or has ended, or ctx ends.
-func (e *Env) ready(ctx context.Context, name string) (bool, string) {
+func (e *ClusterEnv) ready(ctx context.Context, name string) (bool, string) {
 	admin, err := e.AdminOf(name)
 	if err != nil {
 		return false, err.Error()
@@ -340,7 +340,7 @@ func (e *Env) ready(ctx context.Context, name string) (bool, string) {
 }
 
 // lastLine is the last line that a broker logged.
-func (e *Env) lastLine(name string) string {
+func (e *ClusterEnv) lastLine(name string) string {
 	b, err := e.broker(name)
 	if err != nil {
 		return err.Error()

@@ -39,7 +39,7 @@ func init() {
 			doc:  strings.ToUpper(row.Doc[:1]) + row.Doc[1:] + ".",
 			note: "{detail}", risk: spec.Disruptive, command: "ister test --faults " + string(kind) + " <...>",
 			done: hitProgram,
-		}, func(ctx context.Context, env *Env, in protocolInputs) (protocolOutputs, error) {
+		}, func(ctx context.Context, env *ClusterEnv, in protocolInputs) (protocolOutputs, error) {
 			return injectProtocolFault(ctx, env, injectInputs{string(kind), in.App, in.Copy, in.Within})
 		}, nil)
 	}
@@ -50,7 +50,7 @@ func init() {
 	}, injectProtocolFault, nil)
 }
 
-func injectProtocolFault(ctx context.Context, env *Env, in injectInputs) (protocolOutputs, error) {
+func injectProtocolFault(ctx context.Context, env *ClusterEnv, in injectInputs) (protocolOutputs, error) {
 	kind := intercept.Kind(in.Fault)
 	if _, known := app.Lookup(kind); !known {
 		return protocolOutputs{}, fmt.Errorf("unknown fault %q; `ister test --list-faults` lists the faults", in.Fault)

@@ -75,7 +75,7 @@ func (q *queues) close() {
 	}
 }
 
-func queueStart(_ context.Context, env *Env, in queueStartInputs) (queueStartOutputs, error) {
+func queueStart(_ context.Context, env *TrafficEnv, in queueStartInputs) (queueStartOutputs, error) {
 	l, err := env.load(in.Load)
 	if err != nil {
 		return queueStartOutputs{}, err
@@ -86,7 +86,7 @@ func queueStart(_ context.Context, env *Env, in queueStartInputs) (queueStartOut
 		free, _ := env.addresses(func(b setups.Broker) string { return b.Gateways.HTTP })
 		return free
 	}
-	all := owned[queues](env)
+	all := owned[queues](env.ClusterEnv)
 	switch _, isStarted := all.byLoad.Load(in.Load); {
 	case isStarted:
 		return queueStartOutputs{}, fmt.Errorf("load %s has a queue already", in.Load)
@@ -103,18 +103,18 @@ func queueStart(_ context.Context, env *Env, in queueStartInputs) (queueStartOut
 	return queueStartOutputs{Group: q.ID(), DeadLetterTopic: q.DeadLetterTopic()}, nil
 }
 
-func queueVerify(ctx context.Context, env *Env, in queueVerifyInputs) (queueVerifyOutputs, error) {
+func queueVerify(ctx context.Context, env *TrafficEnv, in queueVerifyInputs) (queueVerifyOutputs, error) {
 	l, err := env.load(in.Load)
 	if err != nil {
 		return queueVerifyOutputs{}, err
 	}
 	in.Load = l.ID()
-	found, isStarted := owned[queues](env).byLoad.Load(in.Load)
+	found, isStarted := owned[queues](env.ClusterEnv).byLoad.Load(in.Load)
 	if !isStarted {
 		return queueVerifyOutputs{}, fmt.Errorf("no queue reads load %s: start one with queue.start", in.Load)
 	}
 	q := found.(*load.Queue)
-	if err := awaitNoLag(ctx, env, q.ID()); err != nil {
+	if err := awaitNoLag(ctx, env.ClusterEnv, q.ID()); err != nil {
 		return queueVerifyOutputs{}, err
 	}
 	r, err := q.Judge(ctx, env.bootstrapFor(in.Load))
@@ -133,7 +133,7 @@ func queueVerify(ctx context.Context, env *Env, in queueVerifyInputs) (queueVeri
 }
 
 // awaitNoLag waits until a group is known to have nothing left to read.
-func awaitNoLag(ctx context.Context, env *Env, id string) error {
+func awaitNoLag(ctx context.Context, env *ClusterEnv, id string) error {
 	admin, err := env.Admin()
 	if err != nil {
 		return err

@@ -35,7 +35,7 @@ func (r reach) String() string {
 }
 
 // readReach waits a while for topics that have no leaders yet.
-func readReach(ctx context.Context, env *Env, topics []string) (r reach, err error) {
+func readReach(ctx context.Context, env *ClusterEnv, topics []string) (r reach, err error) {
 	client, err := env.bootstrap().Login().Connect(kgo.ClientID("ister-scenario"))
 	if err != nil {
 		return r, fmt.Errorf("bootstrap addresses: %w", err)
@@ -109,7 +109,7 @@ func (r reach) without(id int32) reach {
 
 // createReaching creates a topic with leaders on the brokers that the earlier ones do not reach. isMade is false, without
 // an error, if that is not needed or the cluster takes no such assignment. It then has created nothing.
-func createReaching(ctx context.Context, env *Env, name string, in createInputs, earlier []string) (isMade bool, _ error) {
+func createReaching(ctx context.Context, env *ClusterEnv, name string, in createInputs, earlier []string) (isMade bool, _ error) {
 	r, err := readReach(ctx, env, earlier)
 	if err != nil {
 		return false, err

@@ -55,7 +55,7 @@ func init() {
 	}, clusterRoll, nil)
 }
 
-func clusterRecover(ctx context.Context, env *Env, in recoverInputs) (recoverOutputs, error) {
+func clusterRecover(ctx context.Context, env *ClusterEnv, in recoverInputs) (recoverOutputs, error) {
 	var out recoverOutputs
 	seen, cancel := context.WithTimeout(ctx, in.Within)
 	defer cancel()
@@ -86,13 +86,13 @@ func clusterRecover(ctx context.Context, env *Env, in recoverInputs) (recoverOut
 	}
 	serves, cancelServes := context.WithTimeout(ctx, in.Within)
 	defer cancelServes()
-	err = env.allReady(serves)
+	err = allReady(serves, env)
 	out.TookMS = since(start)
 	return out, err
 }
 
-func clusterRoll(ctx context.Context, env *Env, in rollInputs) (rollOutputs, error) {
-	order, err := brokersOrder(ctx, env, none{})
+func clusterRoll(ctx context.Context, env *ProcessEnv, in rollInputs) (rollOutputs, error) {
+	order, err := brokersOrder(ctx, env.ClusterEnv, none{})
 	if err != nil {
 		return rollOutputs{}, err
 	}
@@ -111,7 +111,7 @@ func clusterRoll(ctx context.Context, env *Env, in rollInputs) (rollOutputs, err
 }
 
 // restart gives one broker a new process, and waits until nobody would miss the next one.
-func (o *rollOutputs) restart(ctx context.Context, env *Env, name string, in rollInputs) error {
+func (o *rollOutputs) restart(ctx context.Context, env *ProcessEnv, name string, in rollInputs) error {
 	stopping := time.Now()
 	exit, err := env.thawAndStop(ctx, name, in.Grace)
 	if unlessEnded(err) != nil { // One that has just ended is started too, or the next would be the second one down.
@@ -122,17 +122,17 @@ func (o *rollOutputs) restart(ctx context.Context, env *Env, name string, in rol
 	}
 	ctx, cancel := context.WithTimeout(ctx, in.Within)
 	defer cancel()
-	if err := env.startUntilReady(ctx, name); err != nil {
+	if err := startUntilReady(ctx, env, name); err != nil {
 		return err
 	}
 	o.Names, o.Count, o.DownMost = append(o.Names, name), o.Count+1, max(o.DownMost, since(stopping))
-	return env.healed(ctx)
+	return awaitHealed(ctx, env.ClusterEnv)
 }
 
-// healed waits until every broker that runs is active and every partition has all its replicas in sync.
-func (e *Env) healed(ctx context.Context) error {
-	return pollStatus(ctx, e, func(now statusOutputs) (bool, string, error) {
-		running := len(e.running())
+// awaitHealed waits until every broker that runs is active and every partition has all its replicas in sync.
+func awaitHealed(ctx context.Context, env *ClusterEnv) error {
+	return pollStatus(ctx, env, func(now statusOutputs) (bool, string, error) {
+		running := len(env.running())
 		return int(now.ActiveCount) >= running && now.UnderReplicated == 0 && now.Offline == 0,
 			fmt.Sprintf("%d of %d brokers are active, %d partitions are under-replicated", now.ActiveCount, running, now.UnderReplicated), nil
 	})

@@ -71,7 +71,7 @@ func init() {
 	}, withAdmin(compareReplicas), nil)
 }
 
-func setRacks(_ context.Context, env *Env, in racksInputs) (racksOutputs, error) {
+func setRacks(_ context.Context, env *ClusterEnv, in racksInputs) (racksOutputs, error) {
 	if len(in.Racks) == 0 {
 		return racksOutputs{}, errors.New("no rack is given: name one at least")
 	}
@@ -81,7 +81,7 @@ func setRacks(_ context.Context, env *Env, in racksInputs) (racksOutputs, error)
 	return racksOutputs{Count: int64(len(slices.Compact(slices.Sorted(slices.Values(in.Racks)))))}, nil
 }
 
-func spread(ctx context.Context, env *Env, in spreadInputs) (spreadOutputs, error) {
+func spread(ctx context.Context, env *ClusterEnv, in spreadInputs) (spreadOutputs, error) {
 	kafka, err := env.kafkaAdmin()
 	if err != nil {
 		return spreadOutputs{}, err
@@ -149,7 +149,7 @@ func (out *spreadOutputs) look(topics kadm.TopicDetails, racks map[int32]string,
 	return held
 }
 
-func compareReplicas(ctx context.Context, _ *Env, admin *client.Client, in replicasInputs) (replicasOutputs, error) {
+func compareReplicas(ctx context.Context, _ *ClusterEnv, admin *client.Client, in replicasInputs) (replicasOutputs, error) {
 	start := time.Now()
 	all, err := admin.Verify(ctx, in.Topic, nil)
 	if err != nil {

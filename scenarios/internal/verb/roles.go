@@ -195,21 +195,21 @@ func (v *Verb) resolveInput(
 	for _, written := range roles {
 		var found []string
 		if meansVictim {
-			found = env.victimsOf(written)
+			found = env.Roles.victimsOf(written)
 		} else if slices.Contains(removeBrokers, v.Name) {
-			found = env.deadVictimsOf(written)
+			found = deadVictimsOf(env.Roles, written)
 		}
 		if len(found) == 0 {
-			found = env.heldFor(ctx, v.Name, written.forStep(with))
+			found = env.Roles.heldFor(ctx, v.Name, written.forStep(with))
 		}
 		if len(found) == 0 {
-			if found, err = env.brokersIn(ctx, written.forStep(with), meansVictim); err != nil {
+			if found, err = env.Traffic.brokersIn(ctx, written.forStep(with), meansVictim); err != nil {
 				return nil, err
 			}
 		}
 		if v.Undo != "" && f.Name == "broker" {
-			env.noteVictims(written, found)
-			env.holdRole(ctx, v.Name, written.forStep(with), found)
+			env.Roles.noteVictims(written, found)
+			env.Roles.holdRole(ctx, v.Name, written.forStep(with), found)
 		}
 		for _, name := range found {
 			if !slices.Contains(names, name) {
@@ -232,7 +232,7 @@ func (r role) forStep(with map[string]any) role {
 }
 
 // noteVictims remembers which brokers a fault has found in a role.
-func (e *Env) noteVictims(r role, names []string) {
+func (e *RoleEnv) noteVictims(r role, names []string) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if e.victims == nil {
@@ -243,7 +243,7 @@ func (e *Env) noteVictims(r role, names []string) {
 }
 
 // victimsOf lists the brokers that the latest fault on a role has left down or hindered.
-func (e *Env) victimsOf(r role) []string {
+func (e *RoleEnv) victimsOf(r role) []string {
 	e.mu.Lock()
 	noted := e.victims[r]
 	e.mu.Unlock()
@@ -259,13 +259,17 @@ func (e *Env) victimsOf(r role) []string {
 }
 
 // deadVictimsOf are those of victimsOf that do not run.
-func (e *Env) deadVictimsOf(r role) []string { return slices.DeleteFunc(e.victimsOf(r), e.runs) }
+func deadVictimsOf(env *RoleEnv, r role) []string {
+	return slices.DeleteFunc(env.victimsOf(r), env.runs)
+}
 
 // isSound reports that a broker runs and has no fault.
-func (e *Env) isSound(name string) bool { return e.runs(name) && !e.faults.has(name, faultKinds...) }
+func (e *ClusterEnv) isSound(name string) bool {
+	return e.runs(name) && !e.faults.has(name, faultKinds...)
+}
 
 // firstTopic is the topic that steps mean if they name none.
-func (e *Env) firstTopic() (string, error) {
+func (e *ClusterEnv) firstTopic() (string, error) {
 	if len(e.Topics) == 0 {
 		return "", errors.New("this run creates no topic that could be meant: name one")
 	}

@@ -21,21 +21,21 @@ func WithBlocks(ctx context.Context, faults []string) context.Context {
 }
 
 // spelledOut is a role with its defaults, so that leader and leader:orders/0 are equal.
-func (e *Env) spelledOut(r role) role {
+func spelledOut(env *ClusterEnv, r role) role {
 	r.isCurrent = false
 	if r.kind != roleLeader && r.kind != roleFollower {
 		return r
 	}
 	if r.of == "" {
-		r.of, _ = e.firstTopic() // Without a topic the role finds no broker either.
+		r.of, _ = env.firstTopic() // Without a topic the role finds no broker either.
 	}
 	r.of = kafkaName(r.of)
 	return r
 }
 
 // holdRole remembers which brokers the fault of the running step has found in a role.
-func (e *Env) holdRole(ctx context.Context, use string, r role, brokers []string) {
-	held := heldRole{use, e.spelledOut(r), brokers}
+func (e *RoleEnv) holdRole(ctx context.Context, use string, r role, brokers []string) {
+	held := heldRole{use, spelledOut(e.ClusterEnv, r), brokers}
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if e.held == nil {
@@ -49,7 +49,7 @@ func (e *Env) holdRole(ctx context.Context, use string, r role, brokers []string
 
 // heldFor lists the brokers that a role means for a step, because a fault around the step has hit them in that role.
 // A broker that is dead, or that has the same fault already, cannot be meant: the role is then its successor's.
-func (e *Env) heldFor(ctx context.Context, use string, r role) []string {
+func (e *RoleEnv) heldFor(ctx context.Context, use string, r role) []string {
 	if r.kind == "" || r.isSeveral() || r.isCurrent {
 		return nil
 	}
@@ -59,7 +59,7 @@ func (e *Env) heldFor(ctx context.Context, use string, r role) []string {
 		return nil
 	}
 	faults, _ := ctx.Value(blocksKey{}).([]string)
-	r = e.spelledOut(r)
+	r = spelledOut(e.ClusterEnv, r)
 	for _, fault := range faults {
 		e.mu.Lock()
 		held := slices.Clone(e.held[fault])

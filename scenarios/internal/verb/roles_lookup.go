@@ -24,7 +24,7 @@ const (
 )
 
 // brokersIn lists the brokers that have a role now. withStopped adds those that do not run to `all` and to a rack.
-func (e *Env) brokersIn(ctx context.Context, r role, withStopped bool) ([]string, error) {
+func (e *TrafficEnv) brokersIn(ctx context.Context, r role, withStopped bool) ([]string, error) {
 	if r.kind == "" {
 		return []string{r.of}, nil
 	}
@@ -57,20 +57,20 @@ func namesOf(brokers []setups.Broker) []string {
 	return xslices.Map(brokers, func(b setups.Broker) string { return b.Name })
 }
 
-func (e *Env) brokerIn(ctx context.Context, r role, all []string) (string, error) {
+func (e *TrafficEnv) brokerIn(ctx context.Context, r role, all []string) (string, error) {
 	switch r.kind {
 	case roleNewest:
 		return all[len(all)-1], nil
 	case roleCoordinator:
-		return e.elected(ctx, func(ctx context.Context) (int64, error) {
+		return awaitElected(ctx, e.ClusterEnv, func(ctx context.Context) (int64, error) {
 			found, err := groupsCoordinator(ctx, e, coordinatorInputs{Group: r.of})
 			return found.NodeID, err
 		})
 	case roleController:
-		return e.elected(ctx, e.controllerID)
+		return awaitElected(ctx, e.ClusterEnv, e.controllerID)
 	case roleOther:
-		controller := e.controllerName(ctx)
-		return e.choose(xslices.Filter(all, func(name string) bool { return name != controller }), "")
+		controller := controllerName(ctx, e.ClusterEnv)
+		return chooseBroker(e.ClusterEnv, xslices.Filter(all, func(name string) bool { return name != controller }), "")
 	}
 	if r.of == "" {
 		var err error
@@ -80,11 +80,11 @@ func (e *Env) brokerIn(ctx context.Context, r role, all []string) (string, error
 	}
 	var place partitionPlace
 	look := func(ctx context.Context) (leader int64, err error) {
-		place, err = e.placeOf(ctx, r.of, r.partition)
+		place, err = placeOf(ctx, e.ClusterEnv, r.of, r.partition)
 		return place.leader, err
 	}
 	if r.kind == roleLeader {
-		return e.elected(ctx, look)
+		return awaitElected(ctx, e.ClusterEnv, look)
 	}
 	if _, err := look(ctx); err != nil {
 		return "", err
@@ -95,12 +95,12 @@ func (e *Env) brokerIn(ctx context.Context, r role, all []string) (string, error
 			followers = append(followers, name)
 		}
 	}
-	return e.choose(followers, e.controllerName(ctx))
+	return chooseBroker(e.ClusterEnv, followers, controllerName(ctx, e.ClusterEnv))
 }
 
-// elected asks who holds an office until that is a broker which runs: for a while after a crash the cluster still
+// awaitElected asks who holds an office until that is a broker which runs: for a while after a crash the cluster still
 // names the dead one.
-func (e *Env) elected(ctx context.Context, holder func(context.Context) (int64, error)) (name string, err error) {
+func awaitElected(ctx context.Context, env *ClusterEnv, holder func(context.Context) (int64, error)) (name string, err error) {
 	start := time.Now()
 	err = poll(ctx, lookEvery, func() (bool, string, error) {
 		look, cancel := context.WithTimeout(ctx, roleLookWait)
@@ -113,34 +113,34 @@ func (e *Env) elected(ctx context.Context, holder func(context.Context) (int64, 
 			return false, "none is elected", nil
 		}
 		if err == nil {
-			name, err = e.brokerOf(look, id)
+			name, err = env.brokerOf(look, id)
 		}
 		switch {
 		case err != nil:
 			return false, err.Error(), nil
-		case !e.runs(name):
+		case !env.runs(name):
 			return false, "it is " + name + ", which does not run", nil
 		}
-		return !e.faults.isolates(name) || time.Since(start) > successorWait, name + " is frozen or cut off", nil
+		return !env.faults.isolates(name) || time.Since(start) > successorWait, name + " is frozen or cut off", nil
 	})
 	return name, err
 }
 
-// choose prefers a broker without a fault to one that merely runs, and then any to the one that is to be spared. Among
+// chooseBroker prefers a broker without a fault to one that merely runs, and then any to the one that is to be spared. Among
 // equals the run's seed decides, so that a role means the same broker for as long as nothing changes.
-func (e *Env) choose(candidates []string, spared string) (string, error) {
+func chooseBroker(env *ClusterEnv, candidates []string, spared string) (string, error) {
 	if len(candidates) == 0 {
 		return "", errors.New("no broker has that role: it takes more brokers or replicas")
 	}
-	for _, prefers := range []func(string) bool{e.runs, e.isSound, func(name string) bool { return name != spared }} {
+	for _, prefers := range []func(string) bool{env.runs, env.isSound, func(name string) bool { return name != spared }} {
 		if better := xslices.Filter(candidates, prefers); len(better) > 0 {
 			candidates = better
 		}
 	}
-	return slices.Sorted(slices.Values(candidates))[uint64(e.Seed)%uint64(len(candidates))], nil
+	return slices.Sorted(slices.Values(candidates))[uint64(env.Seed)%uint64(len(candidates))], nil
 }
 
-func (e *Env) controllerID(ctx context.Context) (int64, error) {
+func (e *ClusterEnv) controllerID(ctx context.Context) (int64, error) {
 	if len(e.adminAddresses()) == 0 {
 		return 0, &badInput{"no broker that runs has an admin API to ask", "name the broker"}
 	}
@@ -153,11 +153,11 @@ func (e *Env) controllerID(ctx context.Context) (int64, error) {
 }
 
 // controllerName is the controller as far as one question tells, or "".
-func (e *Env) controllerName(ctx context.Context) string {
+func controllerName(ctx context.Context, env *ClusterEnv) string {
 	ctx, cancel := context.WithTimeout(ctx, roleLookWait)
 	defer cancel()
-	id, _ := e.controllerID(ctx) // Without an answer there is no controller to avoid.
-	name, _ := e.NameOf(id)
+	id, _ := env.controllerID(ctx) // Without an answer there is no controller to avoid.
+	name, _ := env.NameOf(id)
 	return name
 }
 
@@ -167,8 +167,8 @@ type partitionPlace struct {
 	replicas []int64
 }
 
-func (e *Env) placeOf(ctx context.Context, topic string, partition int) (partitionPlace, error) {
-	layout, err := e.layoutOf(ctx, topic)
+func placeOf(ctx context.Context, env *ClusterEnv, topic string, partition int) (partitionPlace, error) {
+	layout, err := layoutOf(ctx, env, topic)
 	if err != nil {
 		return partitionPlace{}, err
 	}
@@ -189,10 +189,10 @@ type topicLayout struct {
 }
 
 // layoutOf asks the cluster about a topic.
-func (e *Env) layoutOf(ctx context.Context, topic string) (topicLayout, error) {
-	ask := e.layoutOnAdmin
-	if e.kafkaOnly() {
-		ask = e.layoutOnKafka
+func layoutOf(ctx context.Context, env *ClusterEnv, topic string) (topicLayout, error) {
+	ask := env.layoutOnAdmin
+	if env.kafkaOnly() {
+		ask = env.layoutOnKafka
 	}
 	layout, err := ask(ctx, topic)
 	if reason := ReasonOf(err); reason == "TOPIC_NOT_FOUND" || reason == "UNKNOWN_TOPIC_OR_PARTITION" {
@@ -201,7 +201,7 @@ func (e *Env) layoutOf(ctx context.Context, topic string) (topicLayout, error) {
 	return layout, err
 }
 
-func (e *Env) layoutOnAdmin(ctx context.Context, topic string) (topicLayout, error) {
+func (e *ClusterEnv) layoutOnAdmin(ctx context.Context, topic string) (topicLayout, error) {
 	admin, err := e.Admin()
 	if err != nil {
 		return topicLayout{}, err
@@ -218,7 +218,7 @@ func layoutIn(topic *adminv1.Topic) topicLayout {
 	return layout
 }
 
-func (e *Env) layoutOnKafka(ctx context.Context, topic string) (layout topicLayout, err error) {
+func (e *ClusterEnv) layoutOnKafka(ctx context.Context, topic string) (layout topicLayout, err error) {
 	admin, err := e.kafkaAdmin()
 	if err != nil {
 		return layout, err

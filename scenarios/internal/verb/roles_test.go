@@ -21,10 +21,10 @@ func fakeEnv(t *testing.T) *Env {
 	if err != nil {
 		t.Fatal(err)
 	}
-	env := &Env{
+	env := NewEnv(Config{
 		Dir: dir, Brokers: 3, Cluster: cluster, Recorder: history.NewRecorder(), Topics: []string{"orders"},
 		Say: func(string) {},
-	}
+	})
 	t.Cleanup(func() {
 		env.Close()
 		cluster.Close(t.Context())
@@ -253,7 +253,7 @@ func TestNeedsAndRiskFollowTheInputs(t *testing.T) {
 }
 
 func TestWithoutABrokerNoDefaultAddressIsDialled(t *testing.T) {
-	client, err := kgo.NewClient((&Env{Cluster: storedCluster{}}).bootstrap().Options()...)
+	client, err := kgo.NewClient((NewEnv(Config{Cluster: storedCluster{}})).bootstrap().Options()...)
 	if err != nil {
 		t.Fatal(err)
 	}

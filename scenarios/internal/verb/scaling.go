@@ -76,7 +76,7 @@ func init() {
 	}, decommission, nil)
 }
 
-func join(ctx context.Context, env *Env, in joinInputs) (joinOutputs, error) {
+func join(ctx context.Context, env *ProcessEnv, in joinInputs) (joinOutputs, error) {
 	joiner, ok := setups.As[setups.Joiner](env.Cluster)
 	if !ok {
 		return joinOutputs{}, &EnvironmentError{errors.New("brokers of this setup cannot join by themselves")}
@@ -101,7 +101,7 @@ func join(ctx context.Context, env *Env, in joinInputs) (joinOutputs, error) {
 	var live map[string]string
 	for range in.Brokers {
 		b, err := valueInTurn(ctx, env, func() (_ setups.Broker, err error) {
-			if live, err = env.configure(cmp.Or(in.Replaces, env.nextBroker()), in.ownSettings); err != nil {
+			if live, err = env.configure(cmp.Or(in.Replaces, nextBroker(env.ClusterEnv)), in.ownSettings); err != nil {
 				return setups.Broker{}, err
 			}
 			env.LookForExits() // The new process may take the name of one that has crashed.
@@ -123,27 +123,27 @@ func join(ctx context.Context, env *Env, in joinInputs) (joinOutputs, error) {
 		}
 		out.NodeIDs = append(out.NodeIDs, id)
 	}
-	err = env.activeBrokers(ctx, out.NodeIDs)
+	err = activeBrokers(ctx, env.ClusterEnv, out.NodeIDs)
 	out.TookMS = since(start)
 	for _, name := range out.Names {
 		if err == nil {
-			err = env.alterSettings(ctx, name, live)
+			err = alterSettings(ctx, env.ClusterEnv, name, live)
 		}
 	}
 	if err == nil && in.Replaces != "" {
-		err = env.gone(ctx, nil, []int32{int32(how.ReplacesID)})
+		err = awaitGone(ctx, env.ClusterEnv, nil, []int32{int32(how.ReplacesID)})
 		out.ReplacedMS = since(start)
 	}
 	if err == nil && in.Share {
-		err = env.inService(ctx, out.NodeIDs)
+		err = awaitInService(ctx, env.ClusterEnv, out.NodeIDs)
 		out.ShareMS = since(start)
 	}
 	return out, err
 }
 
-// inService waits as `ister admin brokers add --wait` does: until nodes have their share, and enough of them vote.
-func (e *Env) inService(ctx context.Context, ids []int64) error {
-	admin, err := e.Admin()
+// awaitInService waits as `ister admin brokers add --wait` does: until nodes have their share, and enough of them vote.
+func awaitInService(ctx context.Context, env *ClusterEnv, ids []int64) error {
+	admin, err := env.Admin()
 	if err != nil {
 		return err
 	}
@@ -154,25 +154,25 @@ func (e *Env) inService(ctx context.Context, ids []int64) error {
 		}
 		obstacles, err := cluster.WhyBelowShare(ctx, int32(id))
 		if err != nil { // The broker is in service all the same.
-			e.Say(fmt.Sprintf("it is unknown whether node %d has its share: %v", id, err))
+			env.Say(fmt.Sprintf("it is unknown whether node %d has its share: %v", id, err))
 		}
-		e.sayWarnings(obstacles)
+		sayWarnings(env, obstacles)
 	}
 	return nil
 }
 
 // sayWarnings tells what keeps replicas from a broker. A check on the balance would otherwise fail without a cause.
-func (e *Env) sayWarnings(findings []*adminv1.Finding) {
+func sayWarnings(env *ClusterEnv, findings []*adminv1.Finding) {
 	for _, f := range findings {
 		if f.GetSeverity() == adminv1.Finding_WARNING && f.GetAbout().GetBrokerId() != 0 {
-			e.Say(fmt.Sprintf("%s: %s; %s", f.GetCode(), f.GetMessage(), f.GetRemedy()))
+			env.Say(fmt.Sprintf("%s: %s; %s", f.GetCode(), f.GetMessage(), f.GetRemedy()))
 		}
 	}
 }
 
 // activeBrokers waits until nodes are active and alive.
-func (e *Env) activeBrokers(ctx context.Context, ids []int64) error {
-	return pollStatus(ctx, e, func(now statusOutputs) (bool, string, error) {
+func activeBrokers(ctx context.Context, env *ClusterEnv, ids []int64) error {
+	return pollStatus(ctx, env, func(now statusOutputs) (bool, string, error) {
 		return countOf(now.Active, ids) == len(ids), fmt.Sprintf("active are %v", now.Active), nil
 	})
 }
@@ -186,7 +186,7 @@ func countOf(all, some []int64) int {
 	return n
 }
 
-func decommission(ctx context.Context, env *Env, in decommissionInputs) (decommissionOutputs, error) {
+func decommission(ctx context.Context, env *ClusterEnv, in decommissionInputs) (decommissionOutputs, error) {
 	var out decommissionOutputs
 	request := &adminv1.DecommissionRequest{Cancel: in.Cancel, Reason: "scenario"}
 	for _, name := range in.Brokers {
@@ -216,7 +216,7 @@ func decommission(ctx context.Context, env *Env, in decommissionInputs) (decommi
 	start := time.Now()
 	var answer *adminv1.DecommissionResponse // the latest
 	ask := func(r *adminv1.DecommissionRequest) error {
-		return env.insist(ctx, ops.Passing, func(admin *client.Client) (err error) {
+		return insist(ctx, env, ops.Passing, func(admin *client.Client) (err error) {
 			answer, err = admin.Cluster.Decommission(ctx, r)
 			return err
 		})
@@ -232,7 +232,7 @@ func decommission(ctx context.Context, env *Env, in decommissionInputs) (decommi
 		}
 		// A drain goes on through quick flips, and the next one would remove a broker that it has emptied.
 		if in.Cancel && slices.ContainsFunc(answer.GetDepartures(), isDrainBegun) {
-			if err := env.takenBack(ctx, held.GetDepartures()); err != nil {
+			if err := takenBack(ctx, env, held.GetDepartures()); err != nil {
 				return out, fmt.Errorf("take %s back: %w", strings.Join(in.Brokers, ", "), err)
 			}
 		}
@@ -247,9 +247,9 @@ func decommission(ctx context.Context, env *Env, in decommissionInputs) (decommi
 	defer cancel()
 	switch {
 	case in.Cancel:
-		err = env.activeBrokers(wait, out.NodeIDs)
+		err = activeBrokers(wait, env, out.NodeIDs)
 	case !in.Begin:
-		err = env.gone(wait, in.Brokers, request.GetNodeIds())
+		err = awaitGone(wait, env, in.Brokers, request.GetNodeIds())
 	}
 	out.TookMS = since(start)
 	if err != nil {
@@ -274,10 +274,10 @@ func isDrainBegun(d *adminv1.Departure) bool {
 }
 
 // takenBack waits until nodes are active again, and those that had replicas before have some.
-func (e *Env) takenBack(ctx context.Context, before []*adminv1.Departure) error {
+func takenBack(ctx context.Context, env *ClusterEnv, before []*adminv1.Departure) error {
 	for _, was := range before {
 		err := poll(ctx, lookEvery, func() (bool, string, error) {
-			b, err := e.listedNode(ctx, int64(was.GetNodeId()))
+			b, err := listedNode(ctx, env, int64(was.GetNodeId()))
 			isBack := b.GetState() == adminv1.Node_ACTIVE && (b.GetReplicas() > 0 || was.GetReplicas() == 0)
 			now := fmt.Sprintf("node %d is %s with %d replicas", was.GetNodeId(), stateName(b.GetState()), b.GetReplicas())
 			return isBack, now, err
@@ -289,10 +289,10 @@ func (e *Env) takenBack(ctx context.Context, before []*adminv1.Departure) error 
 	return nil
 }
 
-// gone waits until nodes are removed and their processes have ended.
-func (e *Env) gone(ctx context.Context, names []string, ids []int32) error {
+// awaitGone waits until nodes are removed and their processes have ended.
+func awaitGone(ctx context.Context, env *ClusterEnv, names []string, ids []int32) error {
 	return poll(ctx, lookEvery, func() (bool, string, error) {
-		admin, err := e.Admin() // one that still runs
+		admin, err := env.Admin() // one that still runs
 		if err != nil {
 			return false, "", err
 		}
@@ -301,7 +301,7 @@ func (e *Env) gone(ctx context.Context, names []string, ids []int32) error {
 			return false, says + ": " + err.Error(), nil // The broker that was asked may have left.
 		}
 		for _, name := range names {
-			if e.runs(name) {
+			if env.runs(name) {
 				return false, name + " was removed and still runs", nil
 			}
 		}

@@ -37,7 +37,7 @@ func startHasty(t *testing.T) *Env {
 	server := httptest.NewServer(mux)
 	t.Cleanup(server.Close)
 	c.address = server.Listener.Addr().String()
-	env := &Env{Cluster: c, Say: func(string) {}}
+	env := NewEnv(Config{Cluster: c, Say: func(string) {}})
 	t.Cleanup(env.Close)
 	env.learn("leaving", 1)
 	return env
@@ -99,14 +99,14 @@ func (c *hasty) ListBrokers(context.Context, *adminv1.ListBrokersRequest) (*admi
 
 func TestFlipsKeepABrokerThatIsToStay(t *testing.T) {
 	in := decommissionInputs{Brokers: []string{"leaving"}, Flips: 2, Cancel: true, Within: time.Minute}
-	if out, err := decommission(t.Context(), startHasty(t), in); err != nil || out.Active != 1 || out.Removed != 0 {
+	if out, err := decommission(t.Context(), startHasty(t).ClusterEnv, in); err != nil || out.Active != 1 || out.Removed != 0 {
 		t.Errorf("got %+v, %v, want one active broker", out, err)
 	}
 }
 
 func TestFlipsEndWhenABrokerThatIsToLeaveIsRemoved(t *testing.T) {
 	in := decommissionInputs{Brokers: []string{"leaving"}, Flips: 3, Within: time.Minute}
-	if out, err := decommission(t.Context(), startHasty(t), in); err != nil || out.Removed != 1 {
+	if out, err := decommission(t.Context(), startHasty(t).ClusterEnv, in); err != nil || out.Removed != 1 {
 		t.Errorf("got %+v, %v, want one removed broker", out, err)
 	}
 }

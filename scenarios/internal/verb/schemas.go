@@ -119,14 +119,14 @@ func (w *schemaWriters) frame(topic string, value []byte) []byte {
 }
 
 // registries returns the registry port of each broker that runs.
-func (e *Env) registries() (all []client.Schemas, _ error) {
-	addresses, _ := e.addresses(func(b setups.Broker) string { return b.Gateways.SchemaRegistry })
+func registries(env *ClusterEnv) (all []client.Schemas, _ error) {
+	addresses, _ := env.addresses(func(b setups.Broker) string { return b.Gateways.SchemaRegistry })
 	scheme := "http://"
-	if e.TLS != nil {
+	if env.TLS != nil {
 		scheme = "https://"
 	}
 	for _, address := range addresses {
-		one, err := client.SchemasAt(scheme+address, e.TLS)
+		one, err := client.SchemasAt(scheme+address, env.TLS)
 		if err != nil {
 			return nil, err
 		}
@@ -138,9 +138,9 @@ func (e *Env) registries() (all []client.Schemas, _ error) {
 	return all, nil
 }
 
-func startSchemas(ctx context.Context, env *Env, admin *client.Client, in schemasStartInputs) (none, error) {
+func startSchemas(ctx context.Context, env *ClusterEnv, admin *client.Client, in schemasStartInputs) (none, error) {
 	w := owned[schemaWriters](env)
-	registries, err := env.registries()
+	registries, err := registries(env)
 	switch {
 	case err != nil:
 		return none{}, err
@@ -179,8 +179,8 @@ func startSchemas(ctx context.Context, env *Env, admin *client.Client, in schema
 const deleteEvery = 5
 
 // takeTurn registers a schema at one broker, and looks for it at the next.
-func (w *schemaWriters) takeTurn(ctx context.Context, env *Env, writer, turn int) error {
-	registries, err := env.registries()
+func (w *schemaWriters) takeTurn(ctx context.Context, env *ClusterEnv, writer, turn int) error {
+	registries, err := registries(env)
 	if err != nil {
 		return err
 	}
@@ -245,7 +245,7 @@ func (w *schemaWriters) fault(count *int64, format string, args ...any) {
 
 var errNoSchemaWriters = errors.New("nobody registers schemas: put schemas.start before this step")
 
-func waitForSchemas(ctx context.Context, env *Env, in schemasWaitInputs) (out schemasCounts, _ error) {
+func waitForSchemas(ctx context.Context, env *ClusterEnv, in schemasWaitInputs) (out schemasCounts, _ error) {
 	w := owned[schemaWriters](env)
 	if w.cancel == nil {
 		return out, errNoSchemaWriters
@@ -260,13 +260,13 @@ func waitForSchemas(ctx context.Context, env *Env, in schemasWaitInputs) (out sc
 	return out, err
 }
 
-func verifySchemas(ctx context.Context, env *Env, _ none) (schemasVerdict, error) {
+func verifySchemas(ctx context.Context, env *ClusterEnv, _ none) (schemasVerdict, error) {
 	w := owned[schemaWriters](env)
 	if w.cancel == nil {
 		return schemasVerdict{}, errNoSchemaWriters
 	}
 	w.close()
-	registries, err := env.registries()
+	registries, err := registries(env)
 	if err != nil {
 		return w.verdict, err
 	}
@@ -321,7 +321,7 @@ func (w *schemaWriters) expectRefusal(isRefused bool, what string, err error) {
 	}
 }
 
-func (w *schemaWriters) tryInvalidRecords(ctx context.Context, env *Env) error {
+func (w *schemaWriters) tryInvalidRecords(ctx context.Context, env *ClusterEnv) error {
 	producer, err := kgo.NewClient(env.bootstrap().Options()...)
 	if err != nil {
 		return err

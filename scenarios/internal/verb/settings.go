@@ -28,14 +28,14 @@ type ownSettings struct {
 func isFlag(setting string) bool { return !strings.Contains(setting, ".") }
 
 // splitSettings parts settings into those for the setup and those for the admin API.
-func (e *Env) splitSettings(settings map[string]string) (atStart, live map[string]string, err error) {
-	if _, isBorrowed := e.Cluster.(setups.Borrowed); isBorrowed && len(settings) > 0 {
+func splitSettings(env *ClusterEnv, settings map[string]string) (atStart, live map[string]string, err error) {
+	if _, isBorrowed := env.Cluster.(setups.Borrowed); isBorrowed && len(settings) > 0 {
 		return nil, nil, &EnvironmentError{errors.New("the cluster is somebody else's, so its settings stay as they are")}
 	}
 	if settings, err = userinput.KafkaSettings(settings); err != nil {
 		return nil, nil, err
 	}
-	_, isForeign := e.Cluster.(setups.Foreign)
+	_, isForeign := env.Cluster.(setups.Foreign)
 	atStart, live = map[string]string{}, map[string]string{}
 	for name, value := range settings {
 		if err := checkNotTheSetups(name); err != nil {
@@ -52,8 +52,8 @@ func (e *Env) splitSettings(settings map[string]string) (atStart, live map[strin
 
 // configure gives the setup what a broker, or with "" every broker, needs at its next start. It returns the settings
 // that are left for alterSettings.
-func (e *Env) configure(name string, own ownSettings) (live map[string]string, err error) {
-	atStart, live, err := e.splitSettings(own.Settings)
+func (e *ClusterEnv) configure(name string, own ownSettings) (live map[string]string, err error) {
+	atStart, live, err := splitSettings(e, own.Settings)
 	if err != nil {
 		return nil, err
 	}
@@ -83,16 +83,16 @@ func (e *Env) configure(name string, own ownSettings) (live map[string]string, e
 }
 
 // nextBroker is the name of the broker that is added next. The caller has the turn.
-func (e *Env) nextBroker() string { return fmt.Sprint("b", len(e.Cluster.Brokers())+1) }
+func nextBroker(env *ClusterEnv) string { return fmt.Sprint("b", len(env.Cluster.Brokers())+1) }
 
 // alterSettings changes settings under Kafka's names for a broker that is a member, or with "" for the cluster.
-func (e *Env) alterSettings(ctx context.Context, name string, settings map[string]string) error {
+func alterSettings(ctx context.Context, env *ClusterEnv, name string, settings map[string]string) error {
 	if len(settings) == 0 {
 		return nil
 	}
 	request := &adminv1.AlterBrokerConfigRequest{Config: map[string]string{}}
 	if name != "" {
-		id, err := e.nodeID(ctx, name)
+		id, err := env.nodeID(ctx, name)
 		if err != nil {
 			return err
 		}
@@ -105,7 +105,7 @@ func (e *Env) alterSettings(ctx context.Context, name string, settings map[strin
 			request.Config[key] = settings[key]
 		}
 	}
-	err := e.insist(ctx, ops.Passing, func(admin *client.Client) error {
+	err := insist(ctx, env, ops.Passing, func(admin *client.Client) error {
 		_, err := admin.BrokerConfig.AlterBrokerConfig(ctx, request)
 		return err
 	})
@@ -116,7 +116,7 @@ func (e *Env) alterSettings(ctx context.Context, name string, settings map[strin
 }
 
 // useRacks puts the brokers into racks in turn. It comes before they start.
-func (e *Env) useRacks(racks []string) error {
+func (e *ClusterEnv) useRacks(racks []string) error {
 	racked, ok := setups.As[setups.Configurable](e.Cluster)
 	if !ok {
 		return &EnvironmentError{errors.New("brokers of this setup have no racks: use the setup process")}
@@ -129,7 +129,7 @@ func (e *Env) useRacks(racks []string) error {
 }
 
 // rackOf is the rack that the run has given a broker, or "".
-func (e *Env) rackOf(name string) string {
+func (e *ClusterEnv) rackOf(name string) string {
 	at := slices.Index(namesOf(e.Cluster.Brokers()), name)
 	e.mu.Lock()
 	defer e.mu.Unlock()

@@ -138,7 +138,7 @@ func (s *soak) result() soakOutputs {
 func (s *soak) window(ctx context.Context, end time.Time) error {
 	number := s.out.Windows + 1
 	id := fmt.Sprintf("soak-%d", number)
-	made, err := topicCreate(ctx, s.env, createInputs{Name: "/default/" + id + "-", Count: max(s.in.Topics, 2), Partitions: 1, Dispatch: "reliable"})
+	made, err := topicCreate(ctx, s.env.Traffic, createInputs{Name: "/default/" + id + "-", Count: max(s.in.Topics, 2), Partitions: 1, Dispatch: "reliable"})
 	s.topics = made.Names
 	if err != nil {
 		return err
@@ -157,7 +157,7 @@ func (s *soak) window(ctx context.Context, end time.Time) error {
 	}()
 	l, err := load.Start(ctx, load.Config{
 		ID: id, Bootstrap: s.env.bootstrap(), Topics: made.KafkaNames, Keys: 8, Consume: true,
-		Shapes: s.env.shapesOf(made.KafkaNames, load.Shape{Rate: int(s.in.Rate), Sizes: []int{100}}),
+		Shapes: s.env.Traffic.shapesOf(made.KafkaNames, load.Shape{Rate: int(s.in.Rate), Sizes: []int{100}}),
 	}, recorder)
 	if err != nil {
 		return fmt.Errorf("start load %s: %w", id, err)
@@ -214,7 +214,7 @@ func (s *soak) disturb(ctx context.Context, window *history.Recorder) (string, e
 	target, err := d.do(ctx, s)
 	healing := time.Now()
 	if err == nil {
-		err = inSync(ctx, s.env)
+		err = inSync(ctx, s.env.ClusterEnv)
 	}
 	if err != nil {
 		return d.name, fmt.Errorf("disturbance %d, %s of %s: %w", number, d.name, target, err)
@@ -281,7 +281,7 @@ func (s *soak) remove(ctx context.Context, names []string) error {
 // watch notes what the brokers use, and by how much it grew since the first
 // window: what comes before is their start.
 func (s *soak) watch(ctx context.Context) error {
-	now, err := s.env.usage(ctx)
+	now, err := readUsage(ctx, s.env.ClusterEnv)
 	if err != nil || now == nil {
 		return err
 	}

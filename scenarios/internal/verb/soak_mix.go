@@ -26,19 +26,19 @@ func soakFault(name string) disturbance {
 		}
 		victim := nemesis.OneOf(s.rng, running...).Name
 		lasts := nemesis.UpTo(s.rng, kind.Longest)
-		return victim, s.env.suffer(ctx, kind, victim, func() error { return sleep.For(ctx, lasts) })
+		return victim, withFault(ctx, s.env, kind, victim, func() error { return sleep.For(ctx, lasts) })
 	}}
 }
 
-// suffer does a fault in its mildest form by its verb, lets it last during a call, and undoes it. A broker that it
+// withFault does a fault in its mildest form by its verb, lets it last during a call, and undoes it. A broker that it
 // starts again serves when it returns.
-func (e *Env) suffer(ctx context.Context, kind *nemesis.Kind, broker string, during func() error) error {
+func withFault(ctx context.Context, env *Env, kind *nemesis.Kind, broker string, during func() error) error {
 	with := map[string]any{"broker": broker}
 	for _, in := range kind.Variants[0] {
 		with[in.Name] = in.Value
 	}
 	fault := registry[kind.Verb]
-	if _, err := e.call(ctx, fault, with); err != nil {
+	if _, err := callVerb(ctx, env, fault, with); err != nil {
 		return err
 	}
 	if err := during(); err != nil {
@@ -49,15 +49,15 @@ func (e *Env) suffer(ctx context.Context, kind *nemesis.Kind, broker string, dur
 		with["within"] = time.Until(deadline)
 	}
 	undo := registry[fault.Undo]
-	outputs, err := e.call(ctx, undo, with)
+	outputs, err := callVerb(ctx, env, undo, with)
 	if unmet := undo.Unmet(outputs); err == nil && len(unmet) > 0 {
 		return fmt.Errorf("%s did not come back: %s", broker, unmet[0].Observed(outputs))
 	}
 	return err
 }
 
-func (e *Env) call(ctx context.Context, v *Verb, with map[string]any) (map[string]any, error) {
-	call, err := v.NewCall(e, with)
+func callVerb(ctx context.Context, env *Env, v *Verb, with map[string]any) (map[string]any, error) {
+	call, err := v.NewCall(env, with)
 	if err != nil {
 		return nil, err
 	}
@@ -66,12 +66,12 @@ func (e *Env) call(ctx context.Context, v *Verb, with map[string]any) (map[strin
 
 func soakMove(ctx context.Context, s *soak) (string, error) {
 	topic := nemesis.OneOf(s.rng, s.topics...)
-	_, err := topicMove(ctx, s.env, moveInputs{Name: topic})
+	_, err := topicMove(ctx, s.env.ClusterEnv, moveInputs{Name: topic})
 	return topic, err
 }
 
 func soakTransfer(ctx context.Context, s *soak) (string, error) {
-	now, err := status(ctx, s.env, none{})
+	now, err := status(ctx, s.env.ClusterEnv, none{})
 	if err != nil {
 		return "the controller", err
 	}
@@ -80,35 +80,35 @@ func soakTransfer(ctx context.Context, s *soak) (string, error) {
 		return "the controller", errors.New("there is no other voter")
 	}
 	to := nemesis.OneOf(s.rng, others...)
-	_, err = transfer(ctx, s.env, nodeInputs{NodeID: to})
+	_, err = transfer(ctx, s.env.ClusterEnv, nodeInputs{NodeID: to})
 	return "the controller to " + s.env.label(to), err
 }
 
 // soakScale adds a broker, gives it its share, drains it and removes it.
 func soakScale(ctx context.Context, s *soak) (string, error) {
-	b, err := brokerStart(ctx, s.env, ownSettings{})
+	b, err := brokerStart(ctx, s.env.Processes, ownSettings{})
 	if err != nil {
 		return "a new broker", err
 	}
-	added, err := addNode(ctx, s.env, addNodeInputs{Address: b.Admin})
+	added, err := addNode(ctx, s.env.ClusterEnv, addNodeInputs{Address: b.Admin})
 	if err != nil {
 		return b.Name, err
 	}
 	id := nodeInputs{NodeID: added.NodeID}
 	steps := []func() error{
-		func() error { _, err := promote(ctx, s.env, id); return err },
+		func() error { _, err := promote(ctx, s.env.ClusterEnv, id); return err },
 		func() error {
-			_, err := activate(ctx, s.env, activateInputs{NodeID: added.NodeID, Reason: "soak"})
+			_, err := activate(ctx, s.env.ClusterEnv, activateInputs{NodeID: added.NodeID, Reason: "soak"})
 			return err
 		},
-		func() error { _, err := rebalance(ctx, s.env, rebalanceInputs{}); return err },
+		func() error { _, err := rebalance(ctx, s.env.ClusterEnv, rebalanceInputs{}); return err },
 		func() error { return s.unloaded(ctx, added.NodeID) },
 		func() error {
-			_, err := remove(ctx, s.env, removeInputs{NodeID: added.NodeID, Reason: "soak"})
+			_, err := remove(ctx, s.env.ClusterEnv, removeInputs{NodeID: added.NodeID, Reason: "soak"})
 			return err
 		},
 		func() error {
-			_, err := brokerStop(ctx, s.env, stopInputs{Broker: b.Name, Grace: soakGrace})
+			_, err := brokerStop(ctx, s.env.Processes, stopInputs{Broker: b.Name, Grace: soakGrace})
 			return err
 		},
 	}
@@ -122,12 +122,12 @@ func soakScale(ctx context.Context, s *soak) (string, error) {
 
 // unloaded drains a broker until its certificate says that it is empty.
 func (s *soak) unloaded(ctx context.Context, id int64) error {
-	out, err := unload(ctx, s.env, nodeInputs{NodeID: id})
+	out, err := unload(ctx, s.env.ClusterEnv, nodeInputs{NodeID: id})
 	if err != nil {
 		return err
 	}
 	return poll(ctx, lookEvery, func() (bool, string, error) {
-		if err := certificate(ctx, s.env, id, &out); err != nil {
+		if err := certificate(ctx, s.env.ClusterEnv, id, &out); err != nil {
 			return false, err.Error(), nil
 		}
 		return out.Empty, out.Certificate, nil
@@ -137,13 +137,13 @@ func (s *soak) unloaded(ctx context.Context, id int64) error {
 // usage is what the brokers of a cluster use, in the mean.
 type usage struct{ memoryMB, files float64 }
 
-// usage asks every broker that runs; nil when they do not tell, as on systems
+// readUsage asks every broker that runs; nil when they do not tell, as on systems
 // without /proc.
-func (e *Env) usage(ctx context.Context) (*usage, error) {
+func readUsage(ctx context.Context, env *ClusterEnv) (*usage, error) {
 	var sum usage
 	told := 0.0
-	for _, b := range e.running() {
-		page, err := getPage(ctx, b.Metrics+"/metrics", e.TLS)
+	for _, b := range env.running() {
+		page, err := getPage(ctx, b.Metrics+"/metrics", env.TLS)
 		if err != nil {
 			return nil, fmt.Errorf("metrics of %s: %w", b.Name, err)
 		}

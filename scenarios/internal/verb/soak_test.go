@@ -28,7 +28,7 @@ func TestEveryCycleOfASoakHasEverySortOnceInTheOrderOfItsSeed(t *testing.T) {
 }
 
 func TestASoakKeepsItsLastLinesOnly(t *testing.T) {
-	s := &soak{env: &Env{Say: func(string) {}}, done: map[string]int{"kill": 2, "move": 1}}
+	s := &soak{env: NewEnv(Config{Say: func(string) {}}), done: map[string]int{"kill": 2, "move": 1}}
 	for n := range soakLogMax + 5 {
 		s.say("line %d", n)
 	}

@@ -87,7 +87,7 @@ var preflightChanges = map[string]adminv1.PreflightRequest_Change{
 	"remove": adminv1.PreflightRequest_REMOVE, "upgrade": adminv1.PreflightRequest_UPGRADE,
 }
 
-func preflight(ctx context.Context, _ *Env, admin *client.Client, in preflightInputs) (preflightOutputs, error) {
+func preflight(ctx context.Context, _ *ClusterEnv, admin *client.Client, in preflightInputs) (preflightOutputs, error) {
 	request := &adminv1.PreflightRequest{Change: preflightChanges[in.Change]}
 	for _, id := range in.Nodes {
 		request.NodeIds = append(request.NodeIds, int32(id))
@@ -113,7 +113,7 @@ func preflight(ctx context.Context, _ *Env, admin *client.Client, in preflightIn
 	return out, nil
 }
 
-func onboard(ctx context.Context, _ *Env, admin *client.Client, in onboardInputs) (onboardOutputs, error) {
+func onboard(ctx context.Context, _ *ClusterEnv, admin *client.Client, in onboardInputs) (onboardOutputs, error) {
 	start := time.Now()
 	var out onboardOutputs
 	id, moves := int32(in.NodeID), int32(in.MaxMoves)
@@ -161,7 +161,7 @@ var scaleInSteps = map[string]adminv1.TakeScaleInStepRequest_Step{
 	"cancel": adminv1.TakeScaleInStepRequest_CANCEL, "remove": adminv1.TakeScaleInStepRequest_REMOVE,
 }
 
-func scaleIn(ctx context.Context, env *Env, in scaleInInputs) (scaleInOutputs, error) {
+func scaleIn(ctx context.Context, env *ClusterEnv, in scaleInInputs) (scaleInOutputs, error) {
 	start := time.Now()
 	var out scaleInOutputs
 	request := &adminv1.TakeScaleInStepRequest{NodeId: int32(in.NodeID), Step: scaleInSteps[in.Step], MaxMoves: int32(in.MaxMoves), Reason: "scenario"}

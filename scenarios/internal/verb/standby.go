@@ -125,7 +125,7 @@ func init() {
 	}, standbyArrived, nil)
 }
 
-func standbySource(ctx context.Context, env *Env, in placeInputs) (placeOutputs, error) {
+func standbySource(ctx context.Context, env *ClusterEnv, in placeInputs) (placeOutputs, error) {
 	if len(in.Brokers) == 0 {
 		return placeOutputs{}, errors.New("brokers is empty: name at least one")
 	}
@@ -159,11 +159,11 @@ func standbySource(ctx context.Context, env *Env, in placeInputs) (placeOutputs,
 	if err != nil {
 		return placeOutputs{}, fmt.Errorf("create topic %s: %w", in.Name, err)
 	}
-	env.awaitKnown(ctx, []string{topic.Topic})
+	awaitKnown(ctx, env, []string{topic.Topic})
 	return placeOutputs{Topic: topic.Topic}, nil
 }
 
-func standbyFollow(ctx context.Context, env *Env, admin *client.Client, in followInputs) (followOutputs, error) {
+func standbyFollow(ctx context.Context, env *ClusterEnv, admin *client.Client, in followInputs) (followOutputs, error) {
 	request := &adminv1.FollowTopicRequest{Name: in.Name, Source: &adminv1.Source{Topic: in.Source}}
 	if request.Source.Cluster = in.Cluster; in.Remote && in.Cluster == "" {
 		bootstrap, err := env.bootstrapOf("")
@@ -201,7 +201,7 @@ func standbyFollow(ctx context.Context, env *Env, admin *client.Client, in follo
 	return out, nil
 }
 
-func standbyStatus(ctx context.Context, env *Env, admin *client.Client, in standbyInputs) (standbyOutputs, error) {
+func standbyStatus(ctx context.Context, env *TrafficEnv, admin *client.Client, in standbyInputs) (standbyOutputs, error) {
 	var out standbyOutputs
 	r, err := admin.Topics.GetStandby(ctx, &adminv1.GetStandbyRequest{Name: in.Topic})
 	if err != nil {
@@ -223,7 +223,7 @@ func standbyStatus(ctx context.Context, env *Env, admin *client.Client, in stand
 	return out, err
 }
 
-func standbyPromote(ctx context.Context, env *Env, admin *client.Client, in promoteInputs) (promoteOutputs, error) {
+func standbyPromote(ctx context.Context, env *TrafficEnv, admin *client.Client, in promoteInputs) (promoteOutputs, error) {
 	var out promoteOutputs
 	if in.Load != "" {
 		l, err := env.load(in.Load)
@@ -264,7 +264,7 @@ type place struct {
 	offset    int64
 }
 
-func standbyArrived(ctx context.Context, env *Env, in arrivedInputs) (out arrivedOutputs, err error) {
+func standbyArrived(ctx context.Context, env *ClusterEnv, in arrivedInputs) (out arrivedOutputs, err error) {
 	found, err := env.everything(ctx, in.Topic)
 	if err != nil {
 		return out, err
@@ -314,7 +314,7 @@ func standbyArrived(ctx context.Context, env *Env, in arrivedInputs) (out arrive
 }
 
 // everything reads a topic from its beginning to its end.
-func (e *Env) everything(ctx context.Context, topic string) (map[place]string, error) {
+func (e *ClusterEnv) everything(ctx context.Context, topic string) (map[place]string, error) {
 	reader, err := e.kafka("")
 	if err != nil {
 		return nil, err

@@ -12,7 +12,7 @@ import (
 const restPerPartition = 80 * time.Microsecond
 
 // pollStatus is poll for a condition on the cluster's status. A status that cannot be read is waited out.
-func pollStatus(ctx context.Context, env *Env, judge func(statusOutputs) (bool, string, error)) error {
+func pollStatus(ctx context.Context, env *ClusterEnv, judge func(statusOutputs) (bool, string, error)) error {
 	return poll(ctx, lookEvery, func() (bool, string, error) {
 		now, err := status(ctx, env, none{})
 		if err != nil {

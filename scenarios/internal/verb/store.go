@@ -100,17 +100,17 @@ func (s *remoteStore) close() {
 	}
 }
 
-func storeStart(ctx context.Context, env *Env, in storeStartInputs) (out storeStartOutputs, err error) {
-	s := owned[remoteStore](env)
+func storeStart(ctx context.Context, env *ProcessEnv, in storeStartInputs) (out storeStartOutputs, err error) {
+	s := owned[remoteStore](env.ClusterEnv)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch {
 	case s.backend == nil && env.SlowsStore && in.Kind == "directory":
 		err = errors.New("a directory cannot be slowed, and this run has store.slow: leave kind out")
 	case s.backend == nil && env.SlowsStore:
-		err = s.create(ctx, env, "s3")
+		err = s.create(ctx, env.ClusterEnv, "s3")
 	case s.backend == nil:
-		err = s.create(ctx, env, cmp.Or(in.Kind, "directory"))
+		err = s.create(ctx, env.ClusterEnv, cmp.Or(in.Kind, "directory"))
 	case in.Kind != "" && in.Kind != s.kind:
 		err = fmt.Errorf("got the kind %s, and this run's store is of the kind %s: leave kind out", in.Kind, s.kind)
 	case s.awaySince.IsZero():
@@ -130,7 +130,7 @@ func storeStart(ctx context.Context, env *Env, in storeStartInputs) (out storeSt
 }
 
 // create makes the store and hands it to the setup; s.mu is held.
-func (s *remoteStore) create(ctx context.Context, env *Env, kind string) error {
+func (s *remoteStore) create(ctx context.Context, env *ClusterEnv, kind string) error {
 	user, ok := setups.As[setups.StoreUser](env.Cluster)
 	if !ok {
 		return &EnvironmentError{errors.New("brokers of this setup cannot have a remote store: use the setup process")}
@@ -159,8 +159,8 @@ func (s *remoteStore) create(ctx context.Context, env *Env, kind string) error {
 
 var errNoStore = errors.New("this run has no store: put store.start before cluster.start")
 
-func storeStop(ctx context.Context, env *Env, _ none) (none, error) {
-	s := owned[remoteStore](env)
+func storeStop(ctx context.Context, env *FaultEnv, _ none) (none, error) {
+	s := owned[remoteStore](env.ClusterEnv)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch {
@@ -169,9 +169,9 @@ func storeStop(ctx context.Context, env *Env, _ none) (none, error) {
 	case !s.awaySince.IsZero():
 		return none{}, errors.New("the store is away already: store.start brings it back")
 	}
-	handle, err := env.BeginDisturbance(ctx, "store.stop", s.kind)
+	handle, err := env.Traffic.BeginDisturbance(ctx, "store.stop", s.kind)
 	if err == nil {
-		err = env.hitInTurn(ctx, s.backend.stop)
+		err = env.Processes.hitInTurn(ctx, s.backend.stop)
 	}
 	if err != nil {
 		env.Recorder.EndDisturbance(handle)
@@ -186,8 +186,8 @@ const storeEnd = "store"
 
 const storeDelayDefault = 500 * time.Millisecond
 
-func storeUnslow(ctx context.Context, env *Env, in storeUnslowInputs) (storeUnslowOutputs, error) {
-	s := owned[remoteStore](env)
+func storeUnslow(ctx context.Context, env *ProcessEnv, in storeUnslowInputs) (storeUnslowOutputs, error) {
+	s := owned[remoteStore](env.ClusterEnv)
 	s.mu.Lock()
 	hasStore := s.backend != nil
 	s.mu.Unlock()
@@ -198,8 +198,8 @@ func storeUnslow(ctx context.Context, env *Env, in storeUnslowInputs) (storeUnsl
 	return storeUnslowOutputs{LastedMS: out.LastedMS}, err
 }
 
-func storeSlow(ctx context.Context, env *Env, in storeSlowInputs) (storeFaultOutputs, error) {
-	s := owned[remoteStore](env)
+func storeSlow(ctx context.Context, env *FaultEnv, in storeSlowInputs) (storeFaultOutputs, error) {
+	s := owned[remoteStore](env.ClusterEnv)
 	s.mu.Lock()
 	s3, _ := s.backend.(*s3Store)
 	s.mu.Unlock()

@@ -30,7 +30,7 @@ func (c *storeCluster) Brokers() []setups.Broker          { return c.brokers }
 func (c *storeCluster) UseStore(store setups.RemoteStore) { c.store = store }
 
 func storeEnv(t *testing.T, cluster *storeCluster) *Env {
-	env := &Env{Dir: t.TempDir(), Cluster: cluster, Recorder: history.NewRecorder()}
+	env := NewEnv(Config{Dir: t.TempDir(), Cluster: cluster, Recorder: history.NewRecorder()})
 	t.Cleanup(env.closeResources)
 	return env
 }
@@ -38,14 +38,14 @@ func storeEnv(t *testing.T, cluster *storeCluster) *Env {
 func TestDirectoryStoreFailsWhileAwayAndKeepsItsObjects(t *testing.T) {
 	cluster := &storeCluster{}
 	env := storeEnv(t, cluster)
-	if _, err := storeStart(t.Context(), env, storeStartInputs{}); err != nil {
+	if _, err := storeStart(t.Context(), env.Processes, storeStartInputs{}); err != nil {
 		t.Fatal(err)
 	}
 	object := filepath.Join(cluster.store.Location, "object")
 	if err := os.WriteFile(object, []byte("kept"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := storeStop(t.Context(), env, none{}); err != nil {
+	if _, err := storeStop(t.Context(), env.Faults, none{}); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := os.ReadFile(object); err == nil || errors.Is(err, fs.ErrNotExist) {
@@ -57,7 +57,7 @@ func TestDirectoryStoreFailsWhileAwayAndKeepsItsObjects(t *testing.T) {
 	if lasts := env.Recorder.Snapshot().Disturbances; len(lasts) != 1 || lasts[0].End != 0 {
 		t.Errorf("disturbances during the outage: %+v", lasts)
 	}
-	if _, err := storeStart(t.Context(), env, storeStartInputs{}); err != nil {
+	if _, err := storeStart(t.Context(), env.Processes, storeStartInputs{}); err != nil {
 		t.Fatal(err)
 	}
 	if data, err := os.ReadFile(object); string(data) != "kept" {
@@ -72,11 +72,11 @@ func TestStoreStepsInTheWrongOrderSayWhatToDo(t *testing.T) {
 	cluster := &storeCluster{brokers: []setups.Broker{{Name: "b1"}}}
 	env := storeEnv(t, cluster)
 	start := func(kind string) error {
-		_, err := storeStart(t.Context(), env, storeStartInputs{Kind: kind})
+		_, err := storeStart(t.Context(), env.Processes, storeStartInputs{Kind: kind})
 		return err
 	}
 	stop := func() error {
-		_, err := storeStop(t.Context(), env, none{})
+		_, err := storeStop(t.Context(), env.Faults, none{})
 		return err
 	}
 	expect := func(err error, says string) {
@@ -143,10 +143,10 @@ func TestASlowStoreAnswersLateUntilThatEnds(t *testing.T) {
 	cluster := &storeCluster{}
 	env := storeEnv(t, cluster)
 	env.SlowsStore = true
-	if _, err := storeStart(t.Context(), env, storeStartInputs{Kind: "directory"}); err == nil {
+	if _, err := storeStart(t.Context(), env.Processes, storeStartInputs{Kind: "directory"}); err == nil {
 		t.Error("a directory was taken for a store that is to be slowed")
 	}
-	if _, err := storeStart(t.Context(), env, storeStartInputs{}); errors.Is(err, s3test.ErrNotInstalled) {
+	if _, err := storeStart(t.Context(), env.Processes, storeStartInputs{}); errors.Is(err, s3test.ErrNotInstalled) {
 		t.Skip(err)
 	} else if err != nil {
 		t.Fatal(err)

@@ -27,7 +27,7 @@ func (s Stranded) String() string {
 }
 
 // noteWiped remembers the node id of a broker whose data is deleted.
-func (e *Env) noteWiped(name string) {
+func (e *ClusterEnv) noteWiped(name string) {
 	id, isKnown := e.knownID(name)
 	if !isKnown {
 		return // It was never a member, and so had no replica.
@@ -38,7 +38,7 @@ func (e *Env) noteWiped(name string) {
 }
 
 // Stranded finds such a partition among some topics, as far as the cluster tells where their replicas are.
-func (e *Env) Stranded(ctx context.Context, topics []string) (Stranded, bool) {
+func (e *ClusterEnv) Stranded(ctx context.Context, topics []string) (Stranded, bool) {
 	var down []int64
 	for _, b := range e.Cluster.Brokers() {
 		if id, isKnown := e.knownID(b.Name); isKnown && !b.Running {
@@ -54,7 +54,7 @@ func (e *Env) Stranded(ctx context.Context, topics []string) (Stranded, bool) {
 	ctx, cancel := context.WithTimeout(ctx, strandedWithin)
 	defer cancel()
 	for _, topic := range topics {
-		layout, _ := e.layoutOf(ctx, topic) // Without an answer nothing is known to be stranded.
+		layout, _ := layoutOf(ctx, e, topic) // Without an answer nothing is known to be stranded.
 		for i, p := range layout.partitions {
 			// A wiped broker may have come back under its node id, and have copied the partition again.
 			hasLeader := p.leader > 0 && !slices.Contains(down, p.leader)
@@ -69,7 +69,7 @@ func (e *Env) Stranded(ctx context.Context, topics []string) (Stranded, bool) {
 }
 
 // knownID is the node id that a broker has or last had, if a step has learned it.
-func (e *Env) knownID(name string) (int64, bool) {
+func (e *ClusterEnv) knownID(name string) (int64, bool) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if id, isKnown := e.nodeIDs[name]; isKnown {

@@ -40,14 +40,14 @@ func init() {
 }
 
 // readersOf lists the groups and the processors that read a load.
-func (e *Env) readersOf(loadID string) (groups []*load.Group, processors []*load.Transfers) {
+func (e *TrafficEnv) readersOf(loadID string) (groups []*load.Group, processors []*load.Transfers) {
 	groups, _ = e.groupsOf(loadID) // The only error is that there is none.
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	return groups, xslices.Filter(e.transfers, func(t *load.Transfers) bool { return t.Source().ID() == loadID })
 }
 
-func stopConsumers(ctx context.Context, env *Env, in consumersStopInputs) (applicationsOutputs, error) {
+func stopConsumers(ctx context.Context, env *TrafficEnv, in consumersStopInputs) (applicationsOutputs, error) {
 	if _, err := env.load(in.Load); err != nil {
 		return applicationsOutputs{}, err
 	}
@@ -63,7 +63,7 @@ func stopConsumers(ctx context.Context, env *Env, in consumersStopInputs) (appli
 	return applicationsOutputs{Groups: int64(len(groups) + len(processors))}, nil
 }
 
-func stopProducer(ctx context.Context, env *Env, in loadInputs) (loadCounts, error) {
+func stopProducer(ctx context.Context, env *TrafficEnv, in loadInputs) (loadCounts, error) {
 	l, err := env.load(in.Load)
 	if err != nil {
 		return loadCounts{}, err
@@ -73,7 +73,7 @@ func stopProducer(ctx context.Context, env *Env, in loadInputs) (loadCounts, err
 	return loadCounts{Sent: l.Sent(), Acked: l.Acked(), TookMS: since(start)}, err
 }
 
-func switchClients(ctx context.Context, env *Env, in loadInputs) (out applicationsOutputs, err error) {
+func switchClients(ctx context.Context, env *TrafficEnv, in loadInputs) (out applicationsOutputs, err error) {
 	l, err := env.load(in.Load)
 	if err != nil {
 		return out, err

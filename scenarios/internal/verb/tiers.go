@@ -75,9 +75,9 @@ func init() {
 
 // withKafka makes a verb of a function that works with a Kafka client of its own.
 func withKafka[Out any](
-	run func(context.Context, *Env, *kgo.Client, tiersInputs) (Out, error),
-) func(context.Context, *Env, tiersInputs) (Out, error) {
-	return func(ctx context.Context, env *Env, in tiersInputs) (out Out, err error) {
+	run func(context.Context, *ClusterEnv, *kgo.Client, tiersInputs) (Out, error),
+) func(context.Context, *ClusterEnv, tiersInputs) (Out, error) {
+	return func(ctx context.Context, env *ClusterEnv, in tiersInputs) (out Out, err error) {
 		if len(in.Topics) == 0 {
 			return out, errors.New("topics is empty: name at least one")
 		}
@@ -132,7 +132,7 @@ func tiersOf(ctx context.Context, client *kgo.Client, topics []string) ([]tiers,
 	return all, nil
 }
 
-func storeStatus(ctx context.Context, env *Env, client *kgo.Client, in tiersInputs) (out tiersOutputs, err error) {
+func storeStatus(ctx context.Context, env *ClusterEnv, client *kgo.Client, in tiersInputs) (out tiersOutputs, err error) {
 	all, err := tiersOf(ctx, client, in.Topics)
 	if err != nil {
 		return out, err
@@ -152,7 +152,7 @@ func storeStatus(ctx context.Context, env *Env, client *kgo.Client, in tiersInpu
 	if out.LocalBytes, out.MinReplicas, err = onDisks(ctx, kadm.NewClient(client), wanted); err != nil {
 		return out, err
 	}
-	err = env.eachMetricsPage(ctx, func(b setups.Broker, page string) error {
+	err = eachMetricsPage(ctx, env, func(b setups.Broker, page string) error {
 		if _, hasStore := metricOf(page, "ister_remote_store_up"); !hasStore {
 			return fmt.Errorf("%s has no remote store: put store.start before cluster.start", b.Name)
 		}
@@ -185,7 +185,7 @@ func onDisks(ctx context.Context, admin *kadm.Client, wanted kadm.TopicsSet) (by
 	return bytes, minReplicas, nil
 }
 
-func storeWait(ctx context.Context, _ *Env, client *kgo.Client, in tiersInputs) (out uploadedOutputs, err error) {
+func storeWait(ctx context.Context, _ *ClusterEnv, client *kgo.Client, in tiersInputs) (out uploadedOutputs, err error) {
 	start := time.Now()
 	first, err := tiersOf(ctx, client, in.Topics)
 	if err != nil {
@@ -209,7 +209,7 @@ func storeWait(ctx context.Context, _ *Env, client *kgo.Client, in tiersInputs) 
 	return out, err
 }
 
-func storeRead(ctx context.Context, _ *Env, client *kgo.Client, in tiersInputs) (out coldReadOutputs, err error) {
+func storeRead(ctx context.Context, _ *ClusterEnv, client *kgo.Client, in tiersInputs) (out coldReadOutputs, err error) {
 	open, err := tiersOf(ctx, client, in.Topics)
 	if err != nil {
 		return out, err

@@ -194,7 +194,7 @@ func TopicsOf(use string, with map[string]any) []string {
 	return xslices.Map(in.names(), kafkaName)
 }
 
-func topicCreate(ctx context.Context, env *Env, in createInputs) (createOutputs, error) {
+func topicCreate(ctx context.Context, env *TrafficEnv, in createInputs) (createOutputs, error) {
 	var out createOutputs
 	var err error
 	if in.Config, err = userinput.KafkaSettings(in.Config); err != nil {
@@ -214,7 +214,7 @@ func topicCreate(ctx context.Context, env *Env, in createInputs) (createOutputs,
 			return out, err
 		}
 		if len(likes) > 0 {
-			create = func(ctx context.Context, env *Env, name string, _ createInputs) (string, string, bool, error) {
+			create = func(ctx context.Context, env *TrafficEnv, name string, _ createInputs) (string, string, bool, error) {
 				return createMirror(ctx, env, name, likes[i])
 			}
 		}
@@ -236,9 +236,9 @@ func topicCreate(ctx context.Context, env *Env, in createInputs) (createOutputs,
 		out.Names, out.KafkaNames = append(out.Names, full), append(out.KafkaNames, kafka)
 	}
 	out.Name, out.KafkaName, out.Count = out.Names[0], out.KafkaNames[0], int64(len(out.Names))
-	env.awaitKnown(ctx, out.KafkaNames)
+	awaitKnown(ctx, env.ClusterEnv, out.KafkaNames)
 	if in.EveryBroker {
-		r, err := readReach(ctx, env, out.KafkaNames)
+		r, err := readReach(ctx, env.ClusterEnv, out.KafkaNames)
 		out.Reach = r.String()
 		return out, err
 	}
@@ -246,13 +246,13 @@ func topicCreate(ctx context.Context, env *Env, in createInputs) (createOutputs,
 }
 
 // creator creates one topic. refused: it was certainly not created.
-type creator = func(ctx context.Context, env *Env, name string, in createInputs) (full, kafka string, refused bool, err error)
+type creator = func(ctx context.Context, env *TrafficEnv, name string, in createInputs) (full, kafka string, refused bool, err error)
 
 // orReaching leaves a topic to usual, unless it has to reach brokers that the earlier ones do not.
 func orReaching(usual creator, earlier []string) creator {
-	return func(ctx context.Context, env *Env, name string, in createInputs) (string, string, bool, error) {
+	return func(ctx context.Context, env *TrafficEnv, name string, in createInputs) (string, string, bool, error) {
 		kafka := kafkaName(name)
-		if isMade, err := createReaching(ctx, env, kafka, in, earlier); isMade || err != nil {
+		if isMade, err := createReaching(ctx, env.ClusterEnv, kafka, in, earlier); isMade || err != nil {
 			return fullName(kafka), kafka, false, err
 		}
 		full, kafka, refused, err := usual(ctx, env, name, in)
@@ -268,7 +268,7 @@ func orReaching(usual creator, earlier []string) creator {
 	}
 }
 
-func createOnAdmin(ctx context.Context, env *Env, name string, in createInputs) (full, kafka string, refused bool, err error) {
+func createOnAdmin(ctx context.Context, env *TrafficEnv, name string, in createInputs) (full, kafka string, refused bool, err error) {
 	admin, err := env.Admin()
 	if err == nil && in.Via != "" {
 		if admin, err = env.AdminOf(in.Via); err == nil {
@@ -293,7 +293,7 @@ func createOnAdmin(ctx context.Context, env *Env, name string, in createInputs) 
 	return answer.GetTopic().GetName(), answer.GetTopic().GetKafkaName(), false, nil
 }
 
-func topicList(ctx context.Context, env *Env, in listInputs) (listOutputs, error) {
+func topicList(ctx context.Context, env *ClusterEnv, in listInputs) (listOutputs, error) {
 	if env.kafkaOnly() {
 		return listOnKafka(ctx, env, in)
 	}
@@ -321,7 +321,7 @@ func topicList(ctx context.Context, env *Env, in listInputs) (listOutputs, error
 	return out, nil
 }
 
-func topicDescribe(ctx context.Context, env *Env, in topicInputs) (topicOutputs, error) {
+func topicDescribe(ctx context.Context, env *ClusterEnv, in topicInputs) (topicOutputs, error) {
 	if env.kafkaOnly() {
 		return describeOnKafka(ctx, env, in)
 	}
@@ -348,7 +348,7 @@ func topicDescribe(ctx context.Context, env *Env, in topicInputs) (topicOutputs,
 	return out, nil
 }
 
-func topicMove(ctx context.Context, env *Env, in moveInputs) (moveOutputs, error) {
+func topicMove(ctx context.Context, env *ClusterEnv, in moveInputs) (moveOutputs, error) {
 	before, err := topicDescribe(ctx, env, topicInputs{in.Name})
 	if err != nil {
 		return moveOutputs{}, err
@@ -373,7 +373,7 @@ func topicMove(ctx context.Context, env *Env, in moveInputs) (moveOutputs, error
 		return out, fmt.Errorf("move topic %s: %w", in.Name, err)
 	}
 	out.Operation = int64(answer.GetOperation().GetOperationId())
-	_, out.State, err = env.finish(ctx, start, answer.GetOperation())
+	_, out.State, err = awaitOperation(ctx, env, start, answer.GetOperation())
 	out.TookMS = since(start)
 	if err != nil {
 		return out, err
@@ -388,6 +388,6 @@ func topicMove(ctx context.Context, env *Env, in moveInputs) (moveOutputs, error
 	return out, nil
 }
 
-func (e *Env) labels(ids []int64) string {
+func (e *ClusterEnv) labels(ids []int64) string {
 	return strings.Join(xslices.Map(ids, e.label), "+")
 }

@@ -20,13 +20,13 @@ const knownWithin = 15 * time.Second
 // awaitKnown waits until the brokers know topics that were just created. They may learn of them after the controller
 // has answered, and the next step may ask any. A broker that is hindered, fails or takes too long is left behind, since
 // the topics do exist.
-func (e *Env) awaitKnown(ctx context.Context, topics []string) {
+func awaitKnown(ctx context.Context, env *ClusterEnv, topics []string) {
 	ctx, cancel := context.WithTimeout(ctx, knownWithin)
 	defer cancel()
-	addresses, _ := e.addresses(func(b setups.Broker) string { return b.Kafka })
+	addresses, _ := env.addresses(func(b setups.Broker) string { return b.Kafka })
 	var asking sync.WaitGroup
 	for _, address := range addresses {
-		one := e.bootstrap()
+		one := env.bootstrap()
 		one.Addresses = []string{address}
 		client, err := kgo.NewClient(append(one.Options(), kgo.ClientID("ister-scenario"))...)
 		if err != nil {

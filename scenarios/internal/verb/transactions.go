@@ -83,7 +83,7 @@ func init() {
 	}, transactionsVerify, nil)
 }
 
-func transactionsStart(_ context.Context, env *Env, in transactionsStartInputs) (transactionsOutputs, error) {
+func transactionsStart(_ context.Context, env *TrafficEnv, in transactionsStartInputs) (transactionsOutputs, error) {
 	l, err := env.load(in.Load)
 	if err != nil {
 		return transactionsOutputs{}, err
@@ -105,7 +105,7 @@ func transactionsStart(_ context.Context, env *Env, in transactionsStartInputs) 
 	return transactionsOutputs{ID: in.ID}, nil
 }
 
-func (e *Env) transfersOf(id string) (*load.Transfers, error) {
+func (e *TrafficEnv) transfersOf(id string) (*load.Transfers, error) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	at, err := chosen("transactions.start", id, xslices.Map(e.transfers, (*load.Transfers).ID))
@@ -115,7 +115,7 @@ func (e *Env) transfersOf(id string) (*load.Transfers, error) {
 	return e.transfers[at], nil
 }
 
-func transactionsWait(ctx context.Context, env *Env, in transactionsWaitInputs) (transactionsCounts, error) {
+func transactionsWait(ctx context.Context, env *TrafficEnv, in transactionsWaitInputs) (transactionsCounts, error) {
 	t, err := env.transfersOf(in.ID)
 	if err != nil {
 		return transactionsCounts{}, err
@@ -131,19 +131,19 @@ func transactionsWait(ctx context.Context, env *Env, in transactionsWaitInputs) 
 	return out, err
 }
 
-func transactionsCoordinator(ctx context.Context, env *Env, in transactionsInputs) (coordinatorOutputs, error) {
+func transactionsCoordinator(ctx context.Context, env *TrafficEnv, in transactionsInputs) (coordinatorOutputs, error) {
 	t, err := env.transfersOf(in.ID)
 	if err != nil {
 		return coordinatorOutputs{}, err
 	}
-	return env.coordinator(ctx, func(c *kadm.Client) kadm.FindCoordinatorResponse {
+	return findCoordinator(ctx, env.ClusterEnv, func(c *kadm.Client) kadm.FindCoordinatorResponse {
 		return c.FindTxnCoordinators(ctx, t.Processor(0))[t.Processor(0)]
 	})
 }
 
-// coordinator asks until somebody coordinates.
-func (e *Env) coordinator(ctx context.Context, find func(*kadm.Client) kadm.FindCoordinatorResponse) (coordinatorOutputs, error) {
-	client, err := kgo.NewClient(e.bootstrap().Options()...)
+// findCoordinator asks until somebody coordinates.
+func findCoordinator(ctx context.Context, env *ClusterEnv, find func(*kadm.Client) kadm.FindCoordinatorResponse) (coordinatorOutputs, error) {
+	client, err := kgo.NewClient(env.bootstrap().Options()...)
 	if err != nil {
 		return coordinatorOutputs{}, fmt.Errorf("make a client: %w", err)
 	}
@@ -160,11 +160,11 @@ func (e *Env) coordinator(ctx context.Context, find func(*kadm.Client) kadm.Find
 	if err != nil {
 		return out, err
 	}
-	out.Broker, err = e.brokerOf(ctx, out.NodeID)
+	out.Broker, err = env.brokerOf(ctx, out.NodeID)
 	return out, err
 }
 
-func transactionsVerify(ctx context.Context, env *Env, in transactionsInputs) (transactionsVerifyOutputs, error) {
+func transactionsVerify(ctx context.Context, env *TrafficEnv, in transactionsInputs) (transactionsVerifyOutputs, error) {
 	t, err := env.transfersOf(in.ID)
 	if err != nil {
 		return transactionsVerifyOutputs{}, err

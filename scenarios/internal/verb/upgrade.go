@@ -115,7 +115,7 @@ func init() {
 	}, brokersVersions, nil)
 }
 
-func buildFind(ctx context.Context, env *Env, _ none) (findOutputs, error) {
+func buildFind(ctx context.Context, env *ClusterEnv, _ none) (findOutputs, error) {
 	builder, ok := setups.As[setups.Upgrader](env.Cluster)
 	if !ok {
 		return findOutputs{}, fmt.Errorf("this setup does not tell builds of the broker apart: use one of process, container, compose, netns")
@@ -137,7 +137,7 @@ func buildFind(ctx context.Context, env *Env, _ none) (findOutputs, error) {
 	}, nil
 }
 
-func upgradeStatus(ctx context.Context, env *Env, admin *client.Client, _ none) (levelsOutputs, error) {
+func upgradeStatus(ctx context.Context, env *ClusterEnv, admin *client.Client, _ none) (levelsOutputs, error) {
 	r, err := admin.Cluster.GetUpgrade(ctx, &adminv1.GetUpgradeRequest{})
 	if err != nil {
 		return levelsOutputs{}, fmt.Errorf("read the format levels: %w", err)
@@ -155,7 +155,7 @@ func upgradeStatus(ctx context.Context, env *Env, admin *client.Client, _ none) 
 	return out, nil
 }
 
-func upgradeFinalize(ctx context.Context, _ *Env, admin *client.Client, _ none) (finalizeOutputs, error) {
+func upgradeFinalize(ctx context.Context, _ *ClusterEnv, admin *client.Client, _ none) (finalizeOutputs, error) {
 	r, err := ops.Cluster{Client: admin}.Finalize(ctx, &adminv1.FinalizeUpgradeRequest{})
 	if err != nil {
 		return finalizeOutputs{}, fmt.Errorf("finalize the upgrade: %w", err)
@@ -163,17 +163,17 @@ func upgradeFinalize(ctx context.Context, _ *Env, admin *client.Client, _ none) 
 	return finalizeOutputs{Before: int64(r.GetBefore()), Level: int64(r.GetLevel()), Already: r.GetAlready()}, nil
 }
 
-// found gives the builds of build.find.
-func (e *Env) found() (builds, error) {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	if e.builds == nil {
+// foundBuilds gives the builds of build.find.
+func foundBuilds(env *ClusterEnv) (builds, error) {
+	env.mu.Lock()
+	defer env.mu.Unlock()
+	if env.builds == nil {
 		return builds{}, fmt.Errorf("the builds are not known: a step that uses build.find comes first")
 	}
-	return *e.builds, nil
+	return *env.builds, nil
 }
 
-func brokersOrder(ctx context.Context, env *Env, _ none) (orderOutputs, error) {
+func brokersOrder(ctx context.Context, env *ClusterEnv, _ none) (orderOutputs, error) {
 	now, err := status(ctx, env, none{})
 	if err != nil {
 		return orderOutputs{}, err
@@ -196,8 +196,8 @@ func brokersOrder(ctx context.Context, env *Env, _ none) (orderOutputs, error) {
 }
 
 // versionOf asks a broker for its own version.
-func (e *Env) versionOf(ctx context.Context, name string) (string, error) {
-	admin, err := e.AdminOf(name)
+func versionOf(ctx context.Context, env *ClusterEnv, name string) (string, error) {
+	admin, err := env.AdminOf(name)
 	if err != nil {
 		return "", err
 	}
@@ -209,13 +209,13 @@ func (e *Env) versionOf(ctx context.Context, name string) (string, error) {
 	return info.Version, nil
 }
 
-// listed finds a broker in the cluster's own list.
-func (e *Env) listed(ctx context.Context, name string) (*adminv1.Broker, error) {
-	id, err := e.nodeID(ctx, name)
+// listedBroker finds a broker in the cluster's own list.
+func listedBroker(ctx context.Context, env *ClusterEnv, name string) (*adminv1.Broker, error) {
+	id, err := env.nodeID(ctx, name)
 	if err != nil {
 		return nil, err
 	}
-	b, err := e.listedNode(ctx, id)
+	b, err := listedNode(ctx, env, id)
 	if err == nil && b == nil {
 		err = fmt.Errorf("%s (node %d) is not in the list of brokers", name, id)
 	}
@@ -223,8 +223,8 @@ func (e *Env) listed(ctx context.Context, name string) (*adminv1.Broker, error) 
 }
 
 // listedNode is the cluster's entry for a node; nil: it has none.
-func (e *Env) listedNode(ctx context.Context, id int64) (*adminv1.Broker, error) {
-	admin, err := e.Admin()
+func listedNode(ctx context.Context, env *ClusterEnv, id int64) (*adminv1.Broker, error) {
+	admin, err := env.Admin()
 	if err != nil {
 		return nil, err
 	}
@@ -236,19 +236,19 @@ func (e *Env) listedNode(ctx context.Context, id int64) (*adminv1.Broker, error)
 	return b, nil
 }
 
-func brokersVersions(ctx context.Context, env *Env, _ none) (versionsOutputs, error) {
-	known, err := env.found()
+func brokersVersions(ctx context.Context, env *ClusterEnv, _ none) (versionsOutputs, error) {
+	known, err := foundBuilds(env)
 	if err != nil {
 		return versionsOutputs{}, err
 	}
 	out := versionsOutputs{Versions: []string{}}
 	var parts []string
 	for _, b := range env.Cluster.Brokers() {
-		version, err := env.versionOf(ctx, b.Name)
+		version, err := versionOf(ctx, env, b.Name)
 		if err != nil {
 			return out, err
 		}
-		listed, err := env.listed(ctx, b.Name)
+		listed, err := listedBroker(ctx, env, b.Name)
 		if err != nil {
 			return out, err
 		}
@@ -272,9 +272,9 @@ func brokersVersions(ctx context.Context, env *Env, _ none) (versionsOutputs, er
 	return out, nil
 }
 
-func brokerUpgrade(ctx context.Context, env *Env, in upgradeInputs) (upgradeOutputs, error) {
+func brokerUpgrade(ctx context.Context, env *ProcessEnv, in upgradeInputs) (upgradeOutputs, error) {
 	var out upgradeOutputs
-	known, err := env.found()
+	known, err := foundBuilds(env.ClusterEnv)
 	if err != nil {
 		return out, err
 	}
@@ -288,13 +288,13 @@ func brokerUpgrade(ctx context.Context, env *Env, in upgradeInputs) (upgradeOutp
 	}
 	before, cancel := context.WithTimeout(ctx, in.Within)
 	defer cancel()
-	if err := inSync(before, env); err != nil {
+	if err := inSync(before, env.ClusterEnv); err != nil {
 		return out, fmt.Errorf("%s is not stopped while another broker is behind: %w", in.Broker, err)
 	}
-	if out.From, err = env.versionOf(ctx, in.Broker); err != nil {
+	if out.From, err = versionOf(ctx, env.ClusterEnv, in.Broker); err != nil {
 		return out, err
 	}
-	holds, err := env.listed(ctx, in.Broker)
+	holds, err := listedBroker(ctx, env.ClusterEnv, in.Broker)
 	if err != nil {
 		return out, err
 	}
@@ -306,18 +306,18 @@ func brokerUpgrade(ctx context.Context, env *Env, in upgradeInputs) (upgradeOutp
 	if err != nil {
 		return out, err
 	}
-	out.look(ctx, env)
+	out.look(ctx, env.ClusterEnv)
 	if err := env.inTurn(ctx, func() error { return upgrader.Upgrade(ctx, in.Broker, target.Path) }); err != nil {
 		return out, fmt.Errorf("give %s the build %s: %w", in.Broker, target.Path, err)
 	}
 	after, cancelAfter := context.WithTimeout(ctx, in.Within)
 	defer cancelAfter()
 	starting := time.Now()
-	if err := env.startUntilReady(after, in.Broker); err != nil {
+	if err := startUntilReady(after, env, in.Broker); err != nil {
 		return out, fmt.Errorf("as version %s: %w", target.Version, err)
 	}
 	out.DownMS = since(stopping)
-	if err := out.settle(after, env, in.Broker); err != nil {
+	if err := out.settle(after, env.ClusterEnv, in.Broker); err != nil {
 		return out, fmt.Errorf("after %s was started as version %s: %w", in.Broker, target.Version, err)
 	}
 	out.InSyncMS, out.RunsBuild = since(starting), out.To == target.Version
@@ -326,7 +326,7 @@ func brokerUpgrade(ctx context.Context, env *Env, in upgradeInputs) (upgradeOutp
 
 // look counts the brokers that are down now. A cluster that does not answer
 // between two controllers tells nothing.
-func (u *upgradeOutputs) look(ctx context.Context, env *Env) {
+func (u *upgradeOutputs) look(ctx context.Context, env *ClusterEnv) {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
 	if now, err := status(ctx, env, none{}); err == nil {
@@ -335,7 +335,7 @@ func (u *upgradeOutputs) look(ctx context.Context, env *Env) {
 }
 
 // settle waits until the broker votes again and everything is in sync.
-func (u *upgradeOutputs) settle(ctx context.Context, env *Env, name string) error {
+func (u *upgradeOutputs) settle(ctx context.Context, env *ClusterEnv, name string) error {
 	if err := pollStatus(ctx, env, func(now statusOutputs) (bool, string, error) {
 		u.DownMost = max(u.DownMost, int64(len(now.Brokers))-now.ActiveCount)
 		u.UnderReplicated = now.UnderReplicated
@@ -343,11 +343,11 @@ func (u *upgradeOutputs) settle(ctx context.Context, env *Env, name string) erro
 	}); err != nil {
 		return err
 	}
-	is, err := env.listed(ctx, name)
+	is, err := listedBroker(ctx, env, name)
 	if err != nil {
 		return err
 	}
 	u.Role = roleName(is.GetRole())
-	u.To, err = env.versionOf(ctx, name)
+	u.To, err = versionOf(ctx, env, name)
 	return err
 }

@@ -84,7 +84,9 @@ func (m meta) mainInput(inputs spec.Type) string {
 
 // define registers a verb. poll, when not nil, re-reads what run returned
 // without doing the change again; read-only verbs need none.
-func define[In, Out any](m meta, run func(context.Context, *Env, In) (Out, error), poll func(context.Context, *Env, In, Out) (Out, error)) {
+func define[P part, In, Out any](
+	m meta, run func(context.Context, P, In) (Out, error), poll func(context.Context, P, In, Out) (Out, error),
+) {
 	if _, taken := registry[m.name]; taken {
 		panic("verb: " + m.name + " is defined twice")
 	}
@@ -111,7 +113,7 @@ func define[In, Out any](m meta, run func(context.Context, *Env, In) (Out, error
 		if err := spec.FromValue(with, &in); err != nil {
 			return nil, err
 		}
-		return run(ctx, env, in)
+		return run(ctx, partOf[P](env), in)
 	}
 	if poll != nil {
 		v.poll = func(ctx context.Context, env *Env, with map[string]any, before any) (any, error) {
@@ -119,7 +121,7 @@ func define[In, Out any](m meta, run func(context.Context, *Env, In) (Out, error
 			if err := spec.FromValue(with, &in); err != nil {
 				return nil, err
 			}
-			return poll(ctx, env, in, before.(Out))
+			return poll(ctx, partOf[P](env), in, before.(Out))
 		}
 	}
 	registry[m.name] = v
@@ -159,8 +161,8 @@ func (c *Call) Run(ctx context.Context) (map[string]any, error) {
 	if c.verb.underWayAtOnce() {
 		spanOf(ctx).open(false)
 	}
-	after := c.env.watchTopics(ctx, c.with)
-	afterChanges := c.env.watchChanges(ctx, c.verb.Name, c.with)
+	after := c.env.Traffic.watchTopics(ctx, c.with)
+	afterChanges := watchChanges(ctx, c.env.Traffic, c.verb.Name, c.with)
 	out, err := c.verb.run(ctx, c.env, c.with)
 	c.last = out
 	values := outputs(out)

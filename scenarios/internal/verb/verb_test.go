@@ -88,7 +88,7 @@ func TestNoteLeavesOutWhatIsNotSet(t *testing.T) {
 // another; what no gate refuses ends it.
 func TestAGateIsToldOfOnce(t *testing.T) {
 	var said []string
-	waits := patience{env: &Env{Say: func(text string) { said = append(said, text) }}}
+	waits := patience{env: NewEnv(Config{Say: func(text string) { said = append(said, text) }}).ClusterEnv}
 	behind := &client.Refusal{Reason: "NODE_NOT_CAUGHT_UP", Message: "node 4 is 7 entries behind"}
 	pending := &client.Refusal{Reason: "MEMBERSHIP_CHANGE_PENDING", Message: "another change is under way"}
 	for _, err := range []error{behind, behind, pending, pending, behind} {

@@ -52,7 +52,7 @@ func init() {
 	}, clusterRestart, nil)
 }
 
-func clusterStop(ctx context.Context, env *Env, in wholeStopInputs) (wholeStopOutputs, error) {
+func clusterStop(ctx context.Context, env *ProcessEnv, in wholeStopInputs) (wholeStopOutputs, error) {
 	start := time.Now()
 	out := wholeStopOutputs{wholeOutputs: wholeOutputs{Brokers: []string{}}}
 	for _, b := range env.running() {
@@ -75,7 +75,7 @@ func (out *wholeOutputs) ended(name string, start time.Time) {
 	out.Brokers, out.Count, out.TookMS = append(out.Brokers, name), out.Count+1, since(start)
 }
 
-func clusterKill(ctx context.Context, env *Env, _ none) (wholeOutputs, error) {
+func clusterKill(ctx context.Context, env *ProcessEnv, _ none) (wholeOutputs, error) {
 	start := time.Now()
 	out := wholeOutputs{Brokers: []string{}}
 	for _, b := range env.running() {
@@ -91,7 +91,7 @@ func clusterKill(ctx context.Context, env *Env, _ none) (wholeOutputs, error) {
 	return out, nil
 }
 
-func clusterRestart(ctx context.Context, env *Env, in wholeStartInputs) (wholeOutputs, error) {
+func clusterRestart(ctx context.Context, env *ProcessEnv, in wholeStartInputs) (wholeOutputs, error) {
 	start := time.Now()
 	ctx, cancel := context.WithTimeout(ctx, in.Within)
 	defer cancel()
@@ -100,53 +100,53 @@ func clusterRestart(ctx context.Context, env *Env, in wholeStartInputs) (wholeOu
 		if b.Running {
 			continue
 		}
-		if err := env.startAgain(ctx, b.Name); err != nil {
+		if err := startAgain(ctx, env, b.Name); err != nil {
 			return out, err
 		}
 		out.ended(b.Name, start)
 	}
-	if err := env.allReady(ctx); err != nil {
+	if err := allReady(ctx, env.ClusterEnv); err != nil {
 		return out, err
 	}
-	err := inSync(ctx, env)
+	err := inSync(ctx, env.ClusterEnv)
 	out.TookMS = since(start)
 	return out, err
 }
 
 // startAgain starts a broker on its data. It is an error if the process ends while it starts.
-func (e *Env) startAgain(ctx context.Context, name string) error {
-	exit, err := e.startBroker(ctx, name)
+func startAgain(ctx context.Context, env *ProcessEnv, name string) error {
+	exit, err := env.startBroker(ctx, name)
 	if err == nil && exit != nil {
-		err = fmt.Errorf("%s ended while starting, exit code %d: %s", name, exit.Code, e.lastLine(name))
+		err = fmt.Errorf("%s ended while starting, exit code %d: %s", name, exit.Code, env.lastLine(name))
 	}
 	return err
 }
 
-func (e *Env) awaitReady(ctx context.Context, name string) error {
+func (e *ClusterEnv) awaitReady(ctx context.Context, name string) error {
 	if ok, says := e.ready(ctx, name); !ok {
 		return late(ctx, fmt.Errorf("%s is not ready: %s", name, says))
 	}
 	return nil
 }
 
-func (e *Env) startUntilReady(ctx context.Context, name string) error {
-	if err := e.startAgain(ctx, name); err != nil {
+func startUntilReady(ctx context.Context, env *ProcessEnv, name string) error {
+	if err := startAgain(ctx, env, name); err != nil {
 		return err
 	}
-	return e.awaitReady(ctx, name)
+	return env.awaitReady(ctx, name)
 }
 
 // allReady waits until every broker that runs is ready.
-func (e *Env) allReady(ctx context.Context) error {
+func allReady(ctx context.Context, env *ClusterEnv) error {
 	var waits sync.WaitGroup
-	brokers := e.Cluster.Brokers()
+	brokers := env.Cluster.Brokers()
 	errs := make([]error, len(brokers))
 	for i, b := range brokers {
 		if !b.Running {
 			continue
 		}
 		waits.Go(func() {
-			errs[i] = e.awaitReady(ctx, b.Name)
+			errs[i] = env.awaitReady(ctx, b.Name)
 		})
 	}
 	waits.Wait()

@@ -50,9 +50,9 @@ func (w window) gapsEnd() int64 {
 }
 
 // windowOf spans all disturbances of a step. Without a step it goes from the start of the last fault until now.
-func (e *Env) windowOf(step string, settle, within time.Duration) (window, error) {
+func windowOf(env *ClusterEnv, step string, settle, within time.Duration) (window, error) {
 	w, found := window{settle: settle, within: within}, false
-	h := e.Recorder.Live()
+	h := env.Recorder.Live()
 	if step == "" {
 		w.start, w.lasts = lastFault(h.Disturbances)
 		w.end = h.Until
@@ -99,21 +99,21 @@ func lastFault(all []history.Disturbance) (start int64, lasts bool) {
 	return start, lasts
 }
 
-// measure calls look with the history until nothing that began to wait in the window waits any more, or the time for
+// measureWindow calls look with the history until nothing that began to wait in the window waits any more, or the time for
 // that is over. While a load is sending, the settle time has to pass first; whole is false when it has not. A
 // disturbance that lasts is measured at once, since waiting would prolong it.
-func (e *Env) measure(
-	ctx context.Context, w window, sending bool, look func(*history.History) (waits bool),
+func measureWindow(
+	ctx context.Context, env *ClusterEnv, w window, sending bool, look func(*history.History) (waits bool),
 ) (whole bool, err error) {
 	if w.lasts {
-		look(e.Recorder.Live())
+		look(env.Recorder.Live())
 		return true, nil
 	}
 	settled := w.end
 	if sending {
 		settled += int64(w.settle)
 	}
-	left := max(time.Duration(settled-e.Recorder.Now()), 0)
+	left := max(time.Duration(settled-env.Recorder.Now()), 0)
 	bound := left + w.within
 	if deadline, ok := ctx.Deadline(); ok {
 		bound = min(bound, time.Until(deadline)-windowReserve)
@@ -126,7 +126,7 @@ func (e *Env) measure(
 			return false, context.Cause(ctx)
 		}
 		began := time.Now()
-		if h := e.Recorder.Live(); !look(h) || over {
+		if h := env.Recorder.Live(); !look(h) || over {
 			return h.Until >= settled, nil
 		}
 		// Measuring a long history takes processor time from the clients that are measured.
@@ -134,11 +134,11 @@ func (e *Env) measure(
 	}
 }
 
-// observe measures how a load fared in a window.
-func (e *Env) observe(ctx context.Context, id string, w window) (seen verdict.Window, err error) {
-	e.Timetable.NoteMeasured(Measured{stepOf(ctx), id, w.gapsStart(), w.gapsEnd()})
-	sending, retries, reads := e.clientsOf(id)
-	whole, err := e.measure(ctx, w, sending, func(h *history.History) bool {
+// observeWindow measures how a load fared in a window.
+func observeWindow(ctx context.Context, env *TrafficEnv, id string, w window) (seen verdict.Window, err error) {
+	env.Timetable.NoteMeasured(Measured{stepOf(ctx), id, w.gapsStart(), w.gapsEnd()})
+	sending, retries, reads := env.clientsOf(id)
+	whole, err := measureWindow(ctx, env.ClusterEnv, w, sending, func(h *history.History) bool {
 		waits := verdict.WaitsOf(h, id)
 		seen = waits.Window(w.start, w.end, int64(w.settle))
 		if w.gapsFrom != nil {
@@ -157,7 +157,7 @@ func (e *Env) observe(ctx context.Context, id string, w window) (seen verdict.Wi
 
 // clientsOf says what the clients of a load still do by themselves: send new records, try again until they have an
 // ack, read what is written. Only that is worth waiting for.
-func (e *Env) clientsOf(id string) (sending, retries, reads bool) {
+func (e *TrafficEnv) clientsOf(id string) (sending, retries, reads bool) {
 	if l, err := e.load(id); err == nil {
 		return l.Sending(), l.Retries(), l.Followed()
 	}

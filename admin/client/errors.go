@@ -87,7 +87,8 @@ func (u *Unreachable) Advice() string {
 	case speaksOther(u.Err):
 		return "the port speaks the other of http:// and https://: change the endpoint"
 	case os.Getenv(practice.Variable) != "":
-		return "see the logs of the practice cluster in " + os.Getenv(practice.Variable) + ", or paste the page again"
+		return "see the logs of the practice cluster in " + os.Getenv(practice.Variable) +
+			"; to begin again, run `ister practice start`, or paste the page from its first line"
 	}
 	return "check that a broker runs there (by default its admin port is 50051), or name another with --admin-addr or " + EndpointVariable
 }

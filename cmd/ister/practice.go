@@ -3,7 +3,6 @@ package main
 import (
 	"fmt"
 	"io"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"strings"
@@ -71,17 +70,16 @@ func endBoundPractice(w io.Writer) bool {
 	return hasEnded
 }
 
-// explainPractice shows why a broker of the shell's practice is not up. Runbooks send each broker's output to NAME.log.
+// explainPractice shows why a broker of the practice is not up.
 func explainPractice(w io.Writer) {
 	dir := os.Getenv(practice.Variable)
 	if dir == "" {
 		return
 	}
-	logs, _ := fs.Glob(os.DirFS(dir), "*.log") // The pattern is constant.
-	for _, name := range logs {
+	for _, name := range practice.Logs(dir) {
 		_, _ = fmt.Fprintf(w, "%s ends with: %s\n", name, text.Lines(lastLine(filepath.Join(dir, name))))
 	}
-	_, _ = fmt.Fprintln(w, "To start again, paste the page from its line with `ister practice`, which stops these brokers.")
+	_, _ = fmt.Fprintln(w, "To begin again, run `ister practice start`, or paste the page from its first line.")
 }
 
 // lastLine is the end of a log. Advice comes with the error in the line above it.

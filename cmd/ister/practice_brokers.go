@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"os/exec"
 	"runtime"
 	"strings"
 	"time"
@@ -13,12 +14,19 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/ister-mq/ister/admin/client"
+	"github.com/ister-mq/ister/internal/leaf/platform"
 	"github.com/ister-mq/ister/internal/leaf/practice"
 	"github.com/ister-mq/ister/internal/leaf/text"
+	"github.com/ister-mq/ister/setups"
+	"github.com/ister-mq/ister/setups/process"
 )
 
-// practiceStartMax bounds the wait for a new broker.
-const practiceStartMax = time.Minute
+const (
+	// practiceStartMax bounds the wait for a new broker.
+	practiceStartMax = time.Minute
+	// practiceGrace is how long a broker has to stop in order. Its data is deleted anyway.
+	practiceGrace = 5 * time.Second
+)
 
 func newPracticeStartCommand() *cobra.Command {
 	var brokers int
@@ -54,7 +62,7 @@ func newPracticeStopCommand() *cobra.Command {
 			if endBoundPractice(c.OutOrStdout()) {
 				return nil
 			}
-			err := practice.Discard(c.Context(), os.TempDir())
+			err := practice.Discard(c.Context(), os.TempDir(), endBrokers)
 			switch {
 			case errors.Is(err, practice.ErrNone):
 				_, err = fmt.Fprintln(c.OutOrStdout(), "There is no practice cluster; nothing was changed.")
@@ -66,10 +74,17 @@ func newPracticeStopCommand() *cobra.Command {
 	}
 }
 
-// runPractice gives exit status 1 to every error but wrong usage.
+// runPractice runs a command when no other of its kind runs. It gives exit status 1 to every error but wrong usage.
 func runPractice(do func(*cobra.Command) error) func(*cobra.Command, []string) error {
 	return func(c *cobra.Command, _ []string) error {
-		err := do(c)
+		if runtime.GOOS == "windows" {
+			return wrongUsage("a broker runs on Linux and macOS, not on Windows", "practise in WSL")
+		}
+		release, err := practice.TakeTurn(c.Context(), os.TempDir())
+		if err == nil {
+			defer release()
+			err = do(c)
+		}
 		if err == nil || client.AsRefusal(err) != nil {
 			return err
 		}
@@ -79,14 +94,11 @@ func runPractice(do func(*cobra.Command) error) func(*cobra.Command, []string) e
 }
 
 func startPractice(ctx context.Context, out io.Writer, brokers int) error {
-	if runtime.GOOS == "windows" {
-		return wrongUsage("a broker runs on Linux and macOS, not on Windows", "practise in WSL")
-	}
 	if brokers < 1 || brokers > practice.BrokersMax {
 		return wrongUsage(fmt.Sprintf("--brokers: got %d, expected 1 to %d", brokers, practice.BrokersMax), "correct it")
 	}
 	endBoundPractice(out) // --practice would prefer that one.
-	switch err := practice.Discard(ctx, os.TempDir()); {
+	switch err := practice.Discard(ctx, os.TempDir(), endBrokers); {
 	case err == nil:
 		_, _ = fmt.Fprintln(out, "The earlier practice cluster has stopped, and its data is deleted.")
 	case !errors.Is(err, practice.ErrNone):
@@ -98,10 +110,17 @@ func startPractice(ctx context.Context, out io.Writer, brokers int) error {
 	}
 	// It is published before any broker starts, so that none runs which `practice stop` cannot find.
 	if err := p.Publish(); err != nil {
-		return errors.Join(fmt.Errorf("another start may be under way: %w", err), os.RemoveAll(p.Dir))
+		return errors.Join(err, os.RemoveAll(p.Dir))
 	}
-	if err := launchBrokers(ctx, p, 1, brokers); err != nil {
-		return errors.Join(err, p.Stop(context.WithoutCancel(ctx)))
+	ctx, cancel := context.WithTimeout(ctx, practiceStartMax)
+	defer cancel()
+	cluster, err := practiceCluster(ctx, p)
+	if err == nil {
+		_, err = cluster.Form(ctx, brokers)
+	}
+	if err != nil {
+		practice.End(p.Dir) // Its logs stay until the next start.
+		return errors.Join(err, endBrokers(p.Dir))
 	}
 	_, err = fmt.Fprintf(out, `The practice cluster is ready. Commands reach it with --practice, from any shell.
   Kafka clients  %s
@@ -121,53 +140,61 @@ func addToPractice(ctx context.Context, out io.Writer) error {
 	if err != nil {
 		return withoutPractice(err)
 	}
-	number := p.Launched() + 1
-	if number > practice.BrokersMax {
+	started := process.BrokersStarted(p.Dir)
+	if started >= practice.BrokersMax {
 		return wrongUsage(fmt.Sprintf("a practice has addresses for %d brokers, and all were used", practice.BrokersMax),
 			"begin again with `ister practice start`")
 	}
-	if err := launchBrokers(ctx, p, number, number); err != nil {
-		return err
-	}
-	_, err = fmt.Fprintln(out, p.Admin(number))
-	return err
-}
-
-// launchBrokers starts the brokers from first to last. If they form the cluster, it waits until they are ready. Later
-// ones join, and it waits until they answer.
-func launchBrokers(ctx context.Context, p practice.Practice, first, last int) error {
-	binary, err := os.Executable()
+	ctx, cancel := context.WithTimeout(ctx, practiceStartMax)
+	defer cancel()
+	// With seeds, the broker tells the cluster that it is waiting.
+	cluster, err := practiceCluster(ctx, p, "--seed-nodes", firstAddresses(p.Raft, started))
 	if err != nil {
 		return err
 	}
-	formsCluster := first == 1
-	flags := []string{"--seed-nodes", firstAddresses(p.Raft, last)}
-	if !formsCluster {
-		flags = []string{"--join", "--seed-nodes", firstAddresses(p.Raft, first-1)}
+	added, err := cluster.Add(ctx)
+	if err != nil {
+		return err
 	}
-	ctx, fail := context.WithCancelCause(ctx)
-	defer fail(nil)
-	var admins []string
-	for number := first; number <= last; number++ {
-		broker, err := p.Launch(binary, number, flags...)
-		if err != nil {
-			return fmt.Errorf("start a broker: %w", err)
-		}
-		// Nobody waits for this goroutine, since the broker is meant to outlive the command.
-		go func() {
-			_ = broker.Wait()
-			fail(fmt.Errorf("a broker has exited; %s ends with: %s", p.Log(number), lastLine(p.Log(number))))
-		}()
-		admins = append(admins, p.Admin(number))
+	_, err = fmt.Fprintln(out, added.Admin)
+	return err
+}
+
+// practiceCluster is the setup process in the directory of a practice, and on its addresses. Its brokers get further
+// flags, and outlive this process and its terminal.
+func practiceCluster(ctx context.Context, p practice.Practice, flags ...string) (setups.Cluster, error) {
+	binary, err := os.Executable()
+	if err != nil {
+		return nil, err
 	}
-	check := probe{ready: formsCluster, wait: practiceStartMax, timeout: 2 * time.Second}
-	answer := check.run(ctx, admins)
-	if answer.Healthy || ctx.Err() != nil {
-		return context.Cause(ctx)
+	cluster, err := process.Setup{NoDigest: true, Continues: true}.New(ctx, setups.Options{Dir: p.Dir, Binary: binary})
+	if err != nil {
+		return nil, err
 	}
-	var states strings.Builder
-	_ = check.print(&states, answer) // A Builder does not fail.
-	return fmt.Errorf("not every broker is %s after %s:\n%sThe logs are in %s", answer.Probe, check.wait, &states, p.Dir)
+	detach := func(cmd *exec.Cmd) {
+		cmd.Env = append(cmd.Env, practice.Variable+"="+p.Dir)
+		platform.NewSession(cmd)
+	}
+	number := process.BrokersStarted(p.Dir)
+	cluster.(process.Placer).Place(func(string) (process.Place, error) {
+		number++
+		return process.Place{Kafka: p.Kafka(number), Admin: p.Admin(number), Raft: p.Raft(number), Adjust: detach}, nil
+	})
+	// The setup would allow clients from other machines, but these brokers keep the default and do not.
+	cluster.(process.Flagged).SetFlags(append(flags, "--insecure=false")...)
+	return cluster, nil
+}
+
+// endBrokers ends the brokers that were started in the directory of a practice, also those that are frozen.
+func endBrokers(dir string) error {
+	ledger, err := process.LoadLedger(dir)
+	if err != nil {
+		return err
+	}
+	if left := ledger.EndAll(practiceGrace); len(left) > 0 {
+		return fmt.Errorf("could not stop %s", strings.Join(left, ", "))
+	}
+	return nil
 }
 
 // firstAddresses lists one kind of address for the brokers from 1 to count.

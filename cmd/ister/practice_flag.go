@@ -14,10 +14,11 @@ import (
 	"github.com/ister-mq/ister/internal/kafkalogin"
 	"github.com/ister-mq/ister/internal/leaf/flagname"
 	"github.com/ister-mq/ister/internal/leaf/practice"
+	"github.com/ister-mq/ister/mcp"
 )
 
 // practiceClients are the commands that take --practice, with all below them.
-var practiceClients = []string{"admin", "consume", "health", "perf", "produce", "prove", "top"}
+var practiceClients = []string{"admin", "consume", "health", "mcp", "perf", "produce", "prove", "top"}
 
 // addPracticeFlag is not in package cli, since the flag changes the environment of the whole process.
 func addPracticeFlag(c *cobra.Command) {
@@ -26,7 +27,7 @@ func addPracticeFlag(c *cobra.Command) {
 		if !*isWanted {
 			return checkNotSwallowed(c)
 		}
-		p, err := practice.Enter()
+		p, err := practice.Enter(mcp.TokenVariable) // It is the token of the server, and not of a cluster.
 		if err != nil {
 			return withoutPractice(err)
 		}

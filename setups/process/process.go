@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"net/http"
 	"os"
 	"os/exec"
@@ -32,6 +33,9 @@ import (
 type Setup struct {
 	// NoDigest leaves the binary's SHA-256 empty. Reading all of it would be much of a short-lived cluster's start.
 	NoDigest bool
+	// Continues says that the directory has a cluster that another process has formed. Add then starts a broker beside
+	// those, which are otherwise unknown here.
+	Continues bool
 }
 
 // Name implements setups.Setup.
@@ -80,10 +84,22 @@ func (s Setup) New(ctx context.Context, options setups.Options) (setups.Cluster,
 		binaries: binaries, path: path, digest: digest, dir: dir, ledger: binaries.Ledger.(*Ledger), scheme: "http://",
 		http: &http.Client{Timeout: time.Second, Transport: &http.Transport{TLSClientConfig: secure, DisableKeepAlives: true}},
 	}
+	if s.Continues {
+		c.earlier = BrokersStarted(dir)
+		if c.ledger, err = LoadLedger(dir); err != nil {
+			return nil, err
+		}
+	}
 	if secure != nil {
 		c.scheme, c.secure = "https://", []string{"--secure", "--ca-file", options.CAFile}
 	}
 	return c, nil
+}
+
+// BrokersStarted counts the brokers that this setup has ever started in a directory.
+func BrokersStarted(dir string) int {
+	commands, _ := fs.Glob(os.DirFS(dir), "brokers/*/cmd") // The pattern is constant.
+	return len(commands)
 }
 
 func (s Setup) binary(ctx context.Context, binaries build.Target, explicit string) (path, digest string, err error) {
@@ -126,6 +142,7 @@ type cluster struct {
 	gateways          setups.GatewayChoice
 	store             setups.RemoteStore
 	interceptsSyncs   bool
+	earlier           int // brokers that another process has started in dir
 
 	mu      sync.Mutex
 	brokers []*broker // guarded by mu
@@ -336,7 +353,7 @@ func (c *cluster) prepare() (*broker, error) {
 	if c.closed {
 		return nil, errors.New("the cluster is closed")
 	}
-	name := fmt.Sprintf("b%d", len(c.brokers)+1)
+	name := fmt.Sprintf("b%d", c.earlier+len(c.brokers)+1)
 	placed := c.here
 	if c.place != nil {
 		placed = c.place
@@ -352,7 +369,10 @@ func (c *cluster) prepare() (*broker, error) {
 	b := &broker{path: c.path, digest: c.digest, place: place,
 		Broker: setups.Broker{Name: name, Kafka: place.Kafka, Admin: place.Admin, Raft: place.Raft, Metrics: place.Metrics, LogFile: filepath.Join(home, "log")}}
 	b.args = append([]string{"broker", "--data-dir", filepath.Join(c.dir, home, "data"), "--broker-addr", b.Kafka,
-		"--raft-addr", b.Raft, "--prom-exporter", b.Metrics, "--admin-addr"}, place.admin()...)
+		"--raft-addr", b.Raft, "--admin-addr"}, place.admin()...)
+	if b.Metrics != "" {
+		b.args = append(b.args, "--prom-exporter", b.Metrics)
+	}
 	if err := b.openGateways(c.gateways, place.Gateways, &c.ports); err != nil {
 		return nil, fmt.Errorf("find ports for %s: %w", name, err)
 	}

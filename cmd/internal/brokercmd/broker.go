@@ -120,14 +120,15 @@ func runBroker(c *cobra.Command, file, version string) error {
 	var level slog.LevelVar
 	logger, flush := newLogger(c.ErrOrStderr(), config, &level)
 	defer flush()
-	ctx, release := untilPracticeEnds(c.Context(), logger)
-	defer release()
-	ended := stopWithin(ctx, func() {
-		logger.Error("the broker did not end in order, its next start looks through the logs", "took", stopMax)
-		os.Exit(broker.ExitFault)
+	return untilPracticeEnds(c.Context(), config.DataDir, logger, func(ctx context.Context) error {
+		ended := stopWithin(ctx, func() {
+			logger.Error("the broker did not end in order, its next start looks through the logs", "took", stopMax)
+			os.Exit(broker.ExitFault)
+		})
+		defer ended()
+		options := broker.Options{Version: version, Logger: logger, LogLevel: &level, Console: NewConsole}
+		return broker.Run(ctx, config, options)
 	})
-	defer ended()
-	return broker.Run(ctx, config, broker.Options{Version: version, Logger: logger, LogLevel: &level, Console: NewConsole})
 }
 
 // NewConsole is the web console of a broker.

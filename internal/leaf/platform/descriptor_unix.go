@@ -12,6 +12,9 @@ import (
 // Lock waits for the exclusive advisory lock on a file or directory. Closing the file releases it.
 func Lock(file *os.File) error { return syscall.Flock(int(file.Fd()), syscall.LOCK_EX) }
 
+// LockShared is Lock for a lock that others may hold too, unless one of them has called Lock.
+func LockShared(file *os.File) error { return syscall.Flock(int(file.Fd()), syscall.LOCK_SH) }
+
 // Peek copies what a non-blocking socket has received and leaves it there. The error is EAGAIN when there is nothing.
 func Peek(fd uintptr, b []byte) (int, error) {
 	n, _, err := syscall.Recvfrom(int(fd), b, syscall.MSG_PEEK)

@@ -8,6 +8,9 @@ import (
 // Lock is not supported, since Windows cannot lock a directory.
 func Lock(*os.File) error { return errors.ErrUnsupported }
 
+// LockShared is not supported, like Lock.
+func LockShared(*os.File) error { return errors.ErrUnsupported }
+
 // Peek is not supported. Only brokers need it, and they do not run on Windows.
 func Peek(uintptr, []byte) (int, error) { return 0, errors.ErrUnsupported }
 

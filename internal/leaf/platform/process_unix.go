@@ -19,7 +19,10 @@ const (
 )
 
 // NewGroup makes cmd the leader of a process group of its own.
-func NewGroup(cmd *exec.Cmd) { attributes(cmd).Setpgid = true }
+func NewGroup(cmd *exec.Cmd) {
+	// A new session has a new group already, and its leader may not ask for another.
+	attributes(cmd).Setpgid = !attributes(cmd).Setsid
+}
 
 // NewSession detaches cmd from the terminal, so that it outlives the shell.
 func NewSession(cmd *exec.Cmd) { attributes(cmd).Setsid = true }

@@ -8,7 +8,8 @@
 //
 //	doc.go       this page
 //	practice.go  the directory, the ports, the code that binds a shell, and the end
-//	started.go   the practice whose brokers ister starts and stops
+//	started.go   the practice that every shell of its user finds
+//	locks.go     which brokers still run, and whose turn it is to start or stop them
 //	enter.go     binding one command
 //	owner*.go    whose a file is
 package practice

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -16,8 +17,9 @@ const (
 	contextsVariable = "ISTER_CONTEXT_FILE"
 )
 
-// Enter binds this process and its children to the practice of the shell, or else to the started one.
-func Enter() (Practice, error) {
+// Enter binds this process and its children to the practice of the shell, or else to the started one. It unsets
+// Ister's variables, except those to keep.
+func Enter(keep ...string) (Practice, error) {
 	p, isBound := Bound()
 	if !isBound {
 		var err error
@@ -32,7 +34,7 @@ func Enter() (Practice, error) {
 	}
 	var err error
 	for _, variable := range os.Environ() {
-		if name, _, _ := strings.Cut(variable, "="); isOfIster(name) {
+		if name, _, _ := strings.Cut(variable, "="); isOfIster(name) && !slices.Contains(keep, name) {
 			err = errors.Join(err, os.Unsetenv(name))
 		}
 	}

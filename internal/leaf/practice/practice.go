@@ -62,6 +62,7 @@ func New(parent string) (Practice, error) {
 	contexts := fmt.Sprintf("current: practice\ncontexts: [{name: practice, endpoints: [%q]}]\n", p.Admin(1))
 	return p, errors.Join(
 		os.WriteFile(filepath.Join(p.Dir, contextsFile), []byte(contexts), 0o600),
+		os.WriteFile(filepath.Join(p.Dir, presenceFile), nil, 0o600),
 		os.WriteFile(filepath.Join(p.Dir, scriptFile), []byte(p.script()), 0o600),
 	)
 }
@@ -131,6 +132,14 @@ func (p Practice) script() string {
 		"export ISTER_BROKER_ADDR=$KAFKA1 ISTER_ADMIN_ADDR=$ADMIN1 ISTER_RAFT_ADDR=$RAFT1",
 		"cd "+shellword.Quote(p.Dir)+"\n",
 	), "\n")
+}
+
+// Logs lists the brokers' logs in the directory of a practice, by their paths from there. A runbook sends a broker's
+// output to NAME.log, and the setup process has a directory for each.
+func Logs(dir string) []string {
+	byHand, _ := fs.Glob(os.DirFS(dir), "*.log") // The patterns are constant.
+	started, _ := fs.Glob(os.DirFS(dir), "brokers/*/log")
+	return append(byHand, started...)
 }
 
 // End ends the practice in a directory, whose brokers then stop. It reports whether there was one.

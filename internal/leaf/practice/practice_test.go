@@ -7,6 +7,9 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -100,7 +103,68 @@ func TestAPracticeWhoseDirectoryWasRemovedMakesRoomForTheNext(t *testing.T) {
 	if _, err := Started(parent); !errors.Is(err, ErrNone) {
 		t.Errorf("got %v", err)
 	}
-	if err := errors.Join(Discard(t.Context(), parent), begin(t, parent).Publish()); err != nil {
+	if err := errors.Join(Discard(t.Context(), parent, func(string) error { return nil }), begin(t, parent).Publish()); err != nil {
 		t.Error(err)
+	}
+}
+
+func TestStopWaitsForWhoeverAttends(t *testing.T) {
+	p := begin(t, t.TempDir())
+	leave, err := Attend(p.Dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	impatient, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
+	defer cancel()
+	if err := p.Stop(impatient); !errors.Is(err, context.DeadlineExceeded) {
+		t.Errorf("while a broker runs: got %v", err)
+	}
+	leave()
+	if err := p.Stop(t.Context()); err != nil {
+		t.Errorf("after it has left: %v", err)
+	}
+	if _, err := Attend(p.Dir); !errors.Is(err, ErrNone) {
+		t.Errorf("a broker that comes late: got %v", err)
+	}
+}
+
+func TestOnlyAStartedPracticeClaimsBrokersByTheirData(t *testing.T) {
+	t.Setenv(Variable, "")
+	parent := t.TempDir()
+	bound, started := begin(t, parent), begin(t, parent)
+	if err := started.Publish(); err != nil {
+		t.Fatal(err)
+	}
+	for dir, want := range map[string]string{parent: "", bound.Dir: "", started.Dir: started.Dir} {
+		if got := DirOfBroker(filepath.Join(dir, "brokers", "b1", "data")); got != want {
+			t.Errorf("data in %s: got %q, want %q", dir, got, want)
+		}
+	}
+}
+
+func TestTurnsDoNotOverlapAndLeaveNoFile(t *testing.T) {
+	parent := t.TempDir()
+	var holders atomic.Int32
+	var all sync.WaitGroup
+	for range 8 {
+		all.Go(func() {
+			for range 20 {
+				release, err := TakeTurn(t.Context(), parent)
+				if err != nil {
+					t.Error(err)
+					return
+				}
+				if holders.Add(1) != 1 {
+					t.Error("two have their turn")
+				}
+				runtime.Gosched()
+				holders.Add(-1)
+				release()
+			}
+		})
+	}
+	all.Wait()
+	if left, err := os.ReadDir(parent); err != nil || len(left) > 0 {
+		t.Errorf("left: %v (%v)", left, err)
 	}
 }

@@ -7,13 +7,9 @@ import (
 	"io/fs"
 	"net"
 	"os"
-	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
 	"time"
-
-	"github.com/ister-mq/ister/internal/leaf/platform"
 )
 
 const (
@@ -21,8 +17,6 @@ const (
 	BrokersMax = portsPerKind - 1
 
 	dialTimeout = time.Second
-	// stopTimeout is longer than a broker waits for its own shutdown.
-	stopTimeout = 30 * time.Second
 )
 
 // ErrNone says that there is no practice, or that it has ended.
@@ -77,77 +71,27 @@ func published(parent string) (Practice, error) {
 	// All users can write to /tmp, and the link's name is no secret.
 	for _, path := range []string{link(parent), dir} {
 		if info, err := os.Lstat(path); err == nil && !isOwn(info) {
-			return Practice{}, fmt.Errorf("%s belongs to another user; set TMPDIR to a directory of your own", path)
+			return Practice{}, errNotOwn(path)
 		}
 	}
 	return open(dir)
 }
 
-// Log is the file with the output of a broker that Launch has started. Brokers are numbered from 1.
-func (p Practice) Log(number int) string { return filepath.Join(p.Dir, fmt.Sprintf("b%d.log", number)) }
-
-// Launched is how many brokers Launch has started.
-func (p Practice) Launched() int {
-	logs, _ := fs.Glob(os.DirFS(p.Dir), "b[1-9].log") // The pattern is constant.
-	return len(logs)
-}
-
-// Launch starts a broker that outlives this process and its terminal. It stops when the practice ends.
-func (p Practice) Launch(binary string, number int, flags ...string) (*exec.Cmd, error) {
-	log, err := os.OpenFile(p.Log(number), os.O_WRONLY|os.O_APPEND|os.O_CREATE|os.O_EXCL, 0o600)
-	if err != nil {
-		return nil, err
-	}
-	defer func() { _ = log.Close() }()
-	// The broker inherits the lock, and so holds it until it exits. Unlike a process id, that cannot go stale.
-	if err := platform.Lock(log); err != nil {
-		return nil, fmt.Errorf("lock %s: %w", log.Name(), err)
-	}
-	cmd := exec.Command(binary, append([]string{
-		"broker", "--data-dir", fmt.Sprint("b", number),
-		"--broker-addr", p.Kafka(number), "--admin-addr", p.Admin(number), "--raft-addr", p.Raft(number),
-	}, flags...)...)
-	cmd.Dir, cmd.Stdout, cmd.Stderr = p.Dir, log, log
-	cmd.Env = append(slices.DeleteFunc(os.Environ(), isOfIster), Variable+"="+p.Dir)
-	platform.NewSession(cmd)
-	return cmd, cmd.Start()
+func errNotOwn(path string) error {
+	return fmt.Errorf("%s belongs to another user; set TMPDIR to a directory of your own", path)
 }
 
 func isOfIster(variable string) bool { return strings.HasPrefix(variable, "ISTER_") }
 
-// Stop ends the practice, and waits until the brokers that Launch has started have exited.
-func (p Practice) Stop(ctx context.Context) error {
-	End(p.Dir)
-	ctx, cancel := context.WithTimeout(ctx, stopTimeout)
-	defer cancel()
-	for number := 1; number <= p.Launched(); number++ {
-		if err := awaitUnlocked(ctx, p.Log(number)); err != nil {
-			return fmt.Errorf("wait for the broker that writes %s: %w", p.Log(number), err)
-		}
-	}
-	return nil
-}
-
-func awaitUnlocked(ctx context.Context, name string) error {
-	file, err := os.Open(name)
-	if err != nil {
-		return err
-	}
-	unlocked := make(chan error, 1)
-	// Nobody waits for this goroutine after a timeout, since the wait for a lock cannot be interrupted.
-	go func() { unlocked <- errors.Join(platform.Lock(file), file.Close()) }()
-	select {
-	case err := <-unlocked:
-		return err
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-}
-
-// Discard stops the practice that is published below a directory, and deletes its files.
-func Discard(ctx context.Context, parent string) error {
+// Discard stops the practice that is published below a directory, and deletes its files. kill gets its directory, and
+// ends the brokers that may not notice the end by themselves.
+func Discard(ctx context.Context, parent string, kill func(dir string) error) error {
 	p, err := published(parent)
 	if err != nil {
+		return err
+	}
+	End(p.Dir)
+	if err := kill(p.Dir); err != nil {
 		return err
 	}
 	if err := p.Stop(ctx); err != nil {
@@ -162,7 +106,7 @@ func Discard(ctx context.Context, parent string) error {
 
 // runningAdmins are the admin addresses at which something listens, or else the first.
 func (p Practice) runningAdmins() (addresses []string) {
-	for number := 1; number <= p.Launched(); number++ {
+	for number := 1; number <= BrokersMax; number++ {
 		if conn, err := net.DialTimeout("tcp", p.Admin(number), dialTimeout); err == nil {
 			_ = conn.Close()
 			addresses = append(addresses, p.Admin(number))

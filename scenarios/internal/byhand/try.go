@@ -421,12 +421,17 @@ func (a *attempt) until(ctx context.Context, line Line, file string) (State, str
 // logs are the ends of the logs that the lines wrote.
 func (a *attempt) logs() string {
 	files, _ := filepath.Glob(filepath.Join(a.dir, "work", "*.log")) // the pattern is constant
-	ofPractice, _ := filepath.Glob(filepath.Join(a.dir, "tmp", practice.DirPrefix+"*", "*.log"))
-	files = append(files, ofPractice...)
+	practices, _ := filepath.Glob(filepath.Join(a.dir, "tmp", practice.DirPrefix+"[0-9]*"))
+	for _, dir := range practices {
+		for _, log := range practice.Logs(dir) {
+			files = append(files, filepath.Join(dir, log))
+		}
+	}
 	var out strings.Builder
 	for _, file := range files[:min(len(files), logsMax)] {
 		if text := tail(file, logLines); text != "" {
-			fmt.Fprintf(&out, "%s:\n%s\n", filepath.Base(file), text)
+			name := filepath.Base(strings.TrimSuffix(file, "/log")) // as in brokers/b1/log
+			fmt.Fprintf(&out, "%s:\n%s\n", name, text)
 		}
 	}
 	return strings.TrimSpace(out.String())

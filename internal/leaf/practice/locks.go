@@ -13,8 +13,8 @@ import (
 )
 
 const (
-	// presenceFile has a shared lock of each broker of the practice, whoever has started it. Unlike a process id, a lock
-	// cannot go stale.
+	// presenceFile has a shared lock of each broker of the practice, whoever has started it. Unlike a process id, a
+	// lock cannot go stale.
 	presenceFile = "brokers.lock"
 	// stopTimeout is longer than a broker waits for its own shutdown.
 	stopTimeout = 30 * time.Second
@@ -37,6 +37,9 @@ func DirOfBroker(dataDir string) string {
 
 // Attend makes Stop wait for this process until it calls leave. It returns ErrNone if the practice has ended.
 func Attend(dir string) (leave func(), err error) {
+	if hasEnded(dir) { // Its directory may be on its way out, and must get no new file.
+		return nil, ErrNone
+	}
 	file, err := os.OpenFile(filepath.Join(dir, presenceFile), os.O_RDONLY|os.O_CREATE, 0o600)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, ErrNone

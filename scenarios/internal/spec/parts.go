@@ -90,7 +90,8 @@ func (r *reader) includeScenario(a *assembly, entry *yaml.Node, isJudged bool, c
 	}
 	for _, key := range []string{"steps", "guards", "criteria", "topics", "load", "table"} {
 		if keys[key] != nil {
-			r.problem(m["include"], RuleInclude, fmt.Sprintf("cannot include %s, which has the key %s", Named(file), key),
+			message := fmt.Sprintf("cannot include %s, which has the key %s", Named(file), key)
+			r.problem(m["include"], RuleInclude, message,
 				"an entry of aspects includes a scenario of the long form with aspects, and without a table")
 			return
 		}
@@ -127,7 +128,7 @@ func (r *reader) openScenario(node *yaml.Node, chain []string) (file string, sou
 	return path.Join(ShippedDir, name, File), source
 }
 
-// setting is a mapping of the scenario's own file, or else the one on which the included scenarios agree. what names it
+// setting is a value of the scenario's own file, or else the one on which the included scenarios agree. what names it
 // in a problem.
 func (r *reader) setting(a *assembly, what string, find func(keys map[string]*yaml.Node) *yaml.Node) located {
 	own := a.parts[len(a.parts)-1]

@@ -15,7 +15,7 @@ import (
 	"github.com/ister-mq/ister/setups"
 )
 
-// Config is what a run is given. It does not change once the first step has begun.
+// Config is what a run is given.
 type Config struct {
 	RunID   string
 	Seed    int64

@@ -168,10 +168,11 @@ func (e *ClusterEnv) broker(name string) (setups.Broker, error) {
 // not hindered first.
 func (e *ClusterEnv) bootstrap() load.Bootstrap {
 	addresses, hindered := e.addresses(func(b setups.Broker) string { return b.Kafka })
+	addresses = append(addresses, hindered...)
 	if l := e.KafkaLogin; l != nil {
-		return load.Bootstrap{Addresses: append(addresses, hindered...), TLS: l.TLS, CommonName: l.CommonName, SASL: l.SASL}
+		return load.Bootstrap{Addresses: addresses, TLS: l.TLS, CommonName: l.CommonName, SASL: l.SASL}
 	}
-	return load.Bootstrap{Addresses: append(addresses, hindered...), TLS: e.TLS, Token: e.Token, Given: e.Given}
+	return load.Bootstrap{Addresses: addresses, TLS: e.TLS, Token: e.Token, Given: e.Given}
 }
 
 // learn notes that a broker has a node id.

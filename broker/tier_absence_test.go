@@ -54,9 +54,9 @@ func lostSegmentsLeaveTheStore(t *testing.T) {
 	}
 }
 
-// Below format level 4 the store describes no topic, so only its objects show a topic that a snapshot lacks.
+// What was uploaded at format level 3 has no description, so only its objects show a topic that a snapshot lacks.
 func orphansAreNamedAndKept(t *testing.T) {
-	c := newTierCluster(t, 1, map[string]string{"format-level": "3"})
+	c := newTierCluster(t, 1, nil)
 	known := c.tiered("known")
 	known.offload(10)
 	restore := c.snapshot()
@@ -65,6 +65,7 @@ func orphansAreNamedAndKept(t *testing.T) {
 	forgotten.producer.Close()
 	chunks := forgotten.chunks()
 	restore()
+	c.restart(func() { c.mustNot(os.RemoveAll(filepath.Join(c.store.dir, "catalog"))) })
 	eventually(t, "health names the objects, and no others", func() bool {
 		findings, _ := c.storeFindings()
 		return len(findings) == 1 && slices.ContainsFunc(findings, func(f health.Finding) bool {

@@ -91,15 +91,20 @@ func archivedPartition(t *testing.T) {
 
 // A cluster at level 3 writes no heartbeats, so its silence says nothing.
 func takeoverAtLevel3(t *testing.T) {
-	old := newTierCluster(t, 1, map[string]string{"format-level": "3"})
+	old := newTierCluster(t, 1, nil)
 	p := old.tiered("live")
 	p.offload(10)
 	c := newTierCluster(t, 1, map[string]string{"remote-store": ""})
-	_, err := client.Service(c.admin, adminv1connect.NewStoreServiceClient).
-		TakeOverStore(c.context(), &adminv1.TakeOverStoreRequest{Location: old.store.dir})
-	if !client.IsReason(err, "STORE_IN_USE") {
-		t.Fatalf("the takeover of a store that describes no topic: %v", err)
-	}
+	old.restart(func() {
+		for _, folder := range []string{"catalog", "heartbeat"} {
+			old.mustNot(os.RemoveAll(filepath.Join(old.store.dir, folder)))
+		}
+		_, err := client.Service(c.admin, adminv1connect.NewStoreServiceClient).
+			TakeOverStore(c.context(), &adminv1.TakeOverStoreRequest{Location: old.store.dir})
+		if !client.IsReason(err, "STORE_IN_USE") {
+			t.Errorf("the takeover of a store that describes no topic: %v", err)
+		}
+	})
 	p.offload(10)
 }
 

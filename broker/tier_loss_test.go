@@ -81,18 +81,16 @@ func TestLastCopyIsNotDeletedOnTrust(t *testing.T) {
 func TestEveryLossOfTheStoreHasAWayOut(t *testing.T) {
 	t.Parallel()
 	runClusters(t, map[string]func(*testing.T){
-		"look-ups wait together":            lookUpsWaitTogether,
-		"objects are lost":                  lostObjectsAreGivenUp,
-		"the store is lost":                 lostStoreIsReplaced,
-		"the store is moved":                movedStoreIsTheOnlyOne,
-		"a snapshot is older":               snapshotIsOlderThanTheStore,
-		"a snapshot is older at level 3":    snapshotAtLevel3,
-		"a snapshot lacks partitions":       snapshotLacksPartitions,
-		"a damaged topic leaves the store":  damageEndsWithTiering,
-		"the only replica is lost":          onlyReplicaIsLost,
-		"replicas start at other offsets":   startsAgreeOnceTieringIsOff,
-		"only the store is left":            onlyTheStoreIsLeft,
-		"an upgrade describes older topics": upgradeDescribesTopics,
+		"look-ups wait together":           lookUpsWaitTogether,
+		"objects are lost":                 lostObjectsAreGivenUp,
+		"the store is lost":                lostStoreIsReplaced,
+		"the store is moved":               movedStoreIsTheOnlyOne,
+		"a snapshot is older":              snapshotIsOlderThanTheStore,
+		"a snapshot lacks partitions":      snapshotLacksPartitions,
+		"a damaged topic leaves the store": damageEndsWithTiering,
+		"the only replica is lost":         onlyReplicaIsLost,
+		"replicas start at other offsets":  startsAgreeOnceTieringIsOff,
+		"only the store is left":           onlyTheStoreIsLeft,
 	})
 }
 
@@ -297,20 +295,6 @@ func (p *tieredTopic) goOnFrom(first int64) {
 	}
 	p.offload(20)
 	p.expectFrom(p.offset(listEarliest))
-}
-
-// Nothing in the store says then that the records were deleted.
-func snapshotAtLevel3(t *testing.T) {
-	c := newTierCluster(t, 1, map[string]string{"format-level": "3"})
-	p := c.tiered("expired")
-	end := p.offload(30) + 20
-	restore := c.snapshot()
-	p.deleteBefore(end)
-	eventually(t, "the objects go", func() bool { return len(p.objects("*/*")) == 0 })
-	restore()
-	p.write(1)
-	c.followAdvice()
-	p.goOnFrom(end + 1)
 }
 
 func onlyReplicaIsLost(t *testing.T) {

@@ -2,7 +2,6 @@ package broker
 
 import (
 	"maps"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -122,20 +121,4 @@ func onlyTheStoreIsLeft(t *testing.T) {
 	old.awaitFinding("STORE_REFUSED")
 	c.restart(func() {})
 	p.expectFrom(2)
-}
-
-func upgradeDescribesTopics(t *testing.T) {
-	c := newTierCluster(t, 1, map[string]string{"format-level": "3"})
-	c.tiered("older").offload(20)
-	for _, folder := range []string{"catalog", "heartbeat"} {
-		if files, _ := filepath.Glob(filepath.Join(c.store.dir, folder)); len(files) > 0 {
-			t.Errorf("level 3 has written %v", files)
-		}
-	}
-	if printed, exit := c.run("store", "restore"); exit != 3 || !strings.Contains(printed, "describes no topic") {
-		t.Errorf("a restore at level 3 ends with %d: %s", exit, printed)
-	}
-	_, err := c.admin.Cluster.FinalizeUpgrade(c.context(), &adminv1.FinalizeUpgradeRequest{})
-	c.mustNot(err)
-	c.awaitDescribed("older")
 }

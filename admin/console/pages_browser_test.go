@@ -189,17 +189,6 @@ func TestVersionsOfASubjectByClicks(t *testing.T) {
 	}
 }
 
-func TestARegistryThatIsOffSaysSo(t *testing.T) {
-	p, _, shell := openConsole(t, "--format-level", "2")
-	p.goTo("#/schemas")
-	p.see("The schema registry is off")
-	p.see("ister admin cluster upgrade finalize")
-	p.lacks("Register a schema")
-	shell("ister admin cluster upgrade finalize")
-	p.goTo("#/schemas")
-	p.see("There are no subjects.")
-}
-
 func TestUsersAndACLsOfAnyNameByClicks(t *testing.T) {
 	p, admin, shell := openConsole(t)
 	for _, name := range hostileNames {

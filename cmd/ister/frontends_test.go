@@ -31,18 +31,13 @@ type frontEnd func(request) (_ refused, isOffered bool)
 // frontEnds are the ways to a cluster. The console joins them with the build tag browser.
 var frontEnds = map[string]func(*crew) frontEnd{
 	"cli": viaCLI, "mcp": viaMCP, "http": viaHTTP,
-	"level-2": viaCLI, // There the controller cannot remember a replacement.
 }
 
 // Each front end tells the same story on a cluster of its own, and must get the answers in the same golden file.
 func TestFrontEndsGetTheSameAnswers(t *testing.T) {
 	for name, connect := range frontEnds {
 		t.Run(name, func(t *testing.T) {
-			var settings []string
-			if name == "level-2" {
-				settings = []string{"format-level=2"}
-			}
-			c := newCrew(t, 3, settings...)
+			c := newCrew(t, 3)
 			addresses := map[string]string{
 				"third": c.brokers[2].admin, "fourth": c.waiting().admin, "fifth": c.waiting().admin,
 				"nobody": porttest.Addresses(t, 1)[0],

@@ -455,6 +455,10 @@ func (term *controllerTerm) settle(ctx context.Context, cmd metadata.Command, r 
 // made, NO_CONTROLLER when it certainly was not. A context without a deadline
 // gets 10 s.
 func (p *Plane) Propose(ctx context.Context, cmd metadata.Command) (any, error) {
+	// A controller of an older build would drop the fields that it does not know, and carry out the rest.
+	if err := p.Image().CheckServed(cmd); err != nil {
+		return nil, err
+	}
 	ctx, cancel := p.withAskTimeout(ctx)
 	defer cancel()
 	var own attempts

@@ -28,7 +28,7 @@ const (
 type heartbeat struct {
 	Node     model.NodeID       `json:"node"`
 	Epoch    model.NodeEpoch    `json:"epoch"`
-	Revision model.Revision     `json:"revision"` // of its image
+	Revision model.Revision     `json:"revision"` // of its image; see toldRevision
 	Applied  model.Index        `json:"applied"`
 	Report   *membership.Report `json:"report,omitempty"` // absent: as before
 	// Levels are given while the metadata has others: a controller of a release before wrote
@@ -114,6 +114,7 @@ func (p *Plane) register(ctx context.Context, clean bool) bool {
 			p.beside(func() {
 				if p.until(ctx, func(im *metadata.Image) bool { return im.Revision >= model.Revision(epoch) }) {
 					p.noteRegistering(false)
+					p.askForLevel(ctx)
 				}
 			})
 			p.waits.Store(nil)
@@ -216,7 +217,8 @@ func (p *Plane) beat(ctx context.Context) {
 		}
 		var again <-chan time.Time
 		if !p.stepped.Load() {
-			h := heartbeat{Node: p.store.get().Node, Epoch: model.NodeEpoch(p.epoch.Load()), Revision: p.Image().Revision, Clock: p.now()}
+			h := heartbeat{Node: p.store.get().Node, Epoch: model.NodeEpoch(p.epoch.Load()), Clock: p.now()}
+			h.Revision = toldRevision(p.Image(), h.Epoch)
 			if q := p.quorum.Load(); q != nil {
 				h.Applied = q.Status().Applied
 			}

@@ -18,16 +18,8 @@ func TestChangesAreWrittenAsColumnsOnlyFromLevel2(t *testing.T) {
 		name, err := model.ParseTopicName("orders")
 		check(t, err)
 		commit(m, term, &metadata.UnfenceNode{ID: 1, Epoch: epoch}, &metadata.CreateTopic{Name: name, Partitions: 10})
-		im := term.plane.Image()
-		im.Level = level
-		change := &metadata.AlterISR{Leader: 1, Epoch: epoch}
-		for _, p := range im.SortedPartitions() {
-			change.Changes = append(change.Changes, metadata.ISRChange{
-				Partition: p.ID, LeaderEpoch: p.LeaderEpoch, PartitionEpoch: p.PartitionEpoch,
-				ISR: []metadata.ISRMember{{Node: 1, Epoch: epoch}},
-			})
-		}
-		_, entry, err := term.judge([]*request{ask1(change)})
+		term.plane.Image().Level = level
+		_, entry, err := term.judge([]*request{ask1(&metadata.FenceNode{ID: 1, Epoch: epoch})})
 		check(t, err)
 		if hasColumns := bytes.Contains(entry, []byte("partitions_changed")); hasColumns != (level > metadata.Level1) {
 			t.Errorf("at level %d the entry is %s", level, entry)

@@ -139,12 +139,13 @@ func (p *Plane) hold(ctx context.Context) error {
 	p.log.Info("node became the controller", "node", term.self, "revision", p.Image().Revision)
 	term.wait.Go(func() { term.watch(ctx) })
 	term.wait.Go(func() { term.propagate(ctx) })
-	term.wait.Go(func() { term.reconcile(ctx) })
-	term.wait.Go(func() { term.pursue(ctx) })
-	term.wait.Go(func() { term.balance(ctx) })
-	term.wait.Go(func() { term.notePeaks(ctx) })
-	term.wait.Go(func() { term.rebuild(ctx) })
-	term.wait.Go(func() { term.watchListeners(ctx) })
+	term.wait.Go(func() { term.raiseLevel(ctx) })
+	term.whenServed(ctx, term.reconcile)
+	term.whenServed(ctx, term.pursue)
+	term.whenServed(ctx, term.balance)
+	term.whenServed(ctx, term.notePeaks)
+	term.whenServed(ctx, term.rebuild)
+	term.whenServed(ctx, term.watchListeners)
 	<-ctx.Done()
 	p.term.Store(nil)
 	p.controllers.Fire()
@@ -175,7 +176,7 @@ func (term *controllerTerm) formCluster(ctx context.Context) error {
 
 // firstLevel is the format level of a new cluster.
 func (term *controllerTerm) firstLevel(nodes []metadata.NewNode) metadata.Level {
-	common := metadata.CommonLevel(nodes)
+	common := max(metadata.CommonLevel(nodes), metadata.LevelLowestServed)
 	if wanted := term.plane.cfg.FormLevel; wanted != 0 {
 		return min(wanted, common)
 	}

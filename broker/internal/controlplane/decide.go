@@ -70,6 +70,9 @@ func (r *request) withdraw() bool {
 }
 
 func (r *request) decide(im *metadata.Image, env metadata.Env) (metadata.Decision, error) {
+	if err := im.CheckServed(r.cmd); err != nil {
+		return metadata.Decision{}, err
+	}
 	if r.recheck != nil {
 		if err := r.recheck(); err != nil {
 			return metadata.Decision{}, err

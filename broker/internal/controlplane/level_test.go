@@ -1,10 +1,17 @@
 package controlplane
 
 import (
+	"cmp"
 	"errors"
+	"fmt"
+	"math/rand/v2"
+	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/ister-mq/ister/broker/internal/metadata"
+	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/quorum"
 	"github.com/ister-mq/ister/broker/internal/refusal"
 	"github.com/ister-mq/ister/setups/porttest"
@@ -13,46 +20,144 @@ import (
 // older is a build that reads the first format level only.
 var older = metadata.Levels{Lowest: metadata.Level1, Highest: metadata.Level1}
 
-func atLevel1(c *Config) { c.FormLevel = metadata.Level1 }
-
-func TestOlderBuildKeepsTheFormatLevelAndCannotComeBackAfterIt(t *testing.T) {
-	inVirtualTime(t, 3, func(t *testing.T, _ *wires, nodes []*node) {
-		c := controllerOf(t, nodes...)
-		late := others(nodes, c)[0]
-		if got := late.Image().Level; got != metadata.Level1 {
-			t.Fatalf("the cluster writes level %d", got)
-		}
-		late.stopNode()
-		late.cfg.Levels = older
-		must(t, late, late.run())
-		allReady(t, nodes...)
-		if _, err := late.Propose(t.Context(), &metadata.RaiseLevel{}); !refusal.Is(err, refusal.LevelNotReadByAll) {
-			t.Fatalf("the level was raised over an older build: %v", err)
-		}
-		late.stopNode()
-		late.cfg.Levels = metadata.Supported
-		must(t, late, late.run())
-		allReady(t, nodes...)
-		if _, err := late.Propose(t.Context(), &metadata.RaiseLevel{}); err != nil {
-			t.Fatal(err)
-		}
-		late.stopNode()
-		late.cfg.Levels = older
-		if err := late.run(); err != nil {
-			t.Fatal(err)
-		}
-		if e := <-late.removed; e.Code != CodeMetadataUnreadable || e.ExitStatus != ExitUnreadable || e.Advice == "" {
-			t.Errorf("an older build ended with %v", e)
-		}
-	}, atLevel1)
+// oldCluster forms a cluster at a level, of which every member says that it reads no later one. None of them serves,
+// since they run this code.
+func oldCluster(t *testing.T, size int, level metadata.Level) []*node {
+	t.Helper()
+	_, nodes := virtualSeeds(t, size, func(c *Config) {
+		c.FormLevel = level
+		c.Levels = metadata.Levels{Lowest: metadata.Level1, Highest: level}
+	})
+	for _, n := range nodes {
+		must(t, n, n.run())
+	}
+	allRegistered(t, nodes...)
+	return nodes
 }
 
-func TestClusterStartsAtTheLevelThatAllSeedsRead(t *testing.T) {
-	inVirtualTime(t, 3, func(t *testing.T, _ *wires, nodes []*node) {
-		if got := nodes[0].Image().Level; got != metadata.Level1 {
-			t.Errorf("the cluster writes level %d, which its nodes do not read", got)
+func allRegistered(t *testing.T, nodes ...*node) {
+	t.Helper()
+	for _, n := range nodes {
+		eventually(t, "the node is registered", func() bool {
+			self, epoch := n.Self()
+			return epoch != 0 && n.Image().Revision >= model.Revision(epoch) && n.Image().Nodes[self].Epoch == epoch
+		})
+	}
+}
+
+func (n *node) upgrade() {
+	n.cfg.Levels = metadata.Supported
+	must(n.t, n, n.run())
+}
+
+// Each seed draws a cluster, the members that stay down, and a crash of all others at some moment of the raise.
+func TestOldClusterIsRaisedWhoeverIsDownAndWheneverItCrashes(t *testing.T) {
+	for seed := range uint64(24) {
+		synctest.Test(t, func(t *testing.T) {
+			random := rand.New(rand.NewPCG(seed, 7))
+			size, level := []int{1, 3, 3, 5}[seed%4], metadata.Level1+metadata.Level(seed/4)
+			nodes := oldCluster(t, size, level)
+			for _, n := range nodes {
+				n.kill()
+			}
+			random.Shuffle(size, func(i, j int) { nodes[i], nodes[j] = nodes[j], nodes[i] })
+			cut := random.IntN(size/2 + 1)
+			down, up := nodes[:cut], nodes[cut:]
+			for _, n := range up {
+				n.upgrade()
+			}
+			time.Sleep(time.Duration(random.IntN(3000)) * time.Millisecond) // virtual
+			for _, n := range up {
+				n.kill()
+			}
+			for _, n := range up {
+				n.upgrade()
+			}
+			allReady(t, up...)
+			if got := up[0].Image().Level; got != metadata.LevelLowestServed {
+				t.Fatalf("seed %d: the nodes serve at level %d", seed, got)
+			}
+			topic(t, up[0], "orders")
+			for _, n := range down {
+				if err := n.run(); err != nil {
+					t.Fatal(err)
+				}
+				if e := <-n.removed; e.Code != CodeMetadataUnreadable || e.ExitStatus != ExitUnreadable || e.Advice == "" {
+					t.Errorf("seed %d: a member that returned with its old build ended with %v", seed, e)
+				}
+				n.kill()
+				n.upgrade()
+			}
+			allReady(t, nodes...)
+		})
+	}
+}
+
+func TestLiveOlderBuildKeepsTheLevelAndBecomesTheController(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		nodes := oldCluster(t, 3, metadata.Level5)
+		old := others(nodes, controllerOf(t, nodes...))[0]
+		upgraded := others(nodes, old)
+		for _, n := range upgraded {
+			n.kill()
+			n.upgrade()
+			allRegistered(t, n)
 		}
-	}, func(c *Config) { c.Levels = older })
+		eventually(t, "the older build is the controller", old.Governs)
+		if err := old.handOver(t.Context(), old.quorum.Load(), id(upgraded[0])); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(time.Minute) // virtual
+		im := old.Image()
+		if im.Level != metadata.Level5 || !old.Governs() {
+			t.Fatalf("the level is %d, and the older build is the controller: %t", im.Level, old.Governs())
+		}
+		blocker := fmt.Sprintf("node %d (version %s) reads 1 to 5", id(old), cmp.Or(old.cfg.Version, "unknown"))
+		for _, n := range upgraded {
+			isReady, waits := n.Ready()
+			if isReady || !im.Nodes[id(n)].Fenced || !strings.Contains(waits[0], blocker) {
+				t.Errorf("an upgraded node is ready: %t, and waits for %q", isReady, waits)
+			}
+			if _, err := n.Propose(t.Context(), &metadata.CreateNamespace{Name: "shop"}); !refusal.Is(err, refusal.NodeNotReady) {
+				t.Errorf("a change below the lowest served level: %v", err)
+			}
+			raise := &metadata.RaiseLevel{Down: map[model.NodeID]model.NodeEpoch{id(old): im.Nodes[id(old)].Epoch}}
+			if _, err := n.Propose(t.Context(), raise); !refusal.Is(err, refusal.LevelNotReadByAll) {
+				t.Errorf("a raise over a live older build: %v", err)
+			}
+		}
+		if out := old.term.Load().submit(t.Context(), &metadata.CreateNamespace{Name: "shop"}); out.err == nil {
+			t.Error("the controller decided a change below the lowest served level")
+		}
+		old.stopNode()
+		allReady(t, upgraded...)
+	})
+}
+
+// An older build that is fenced and sends no heartbeats, as while it starts, is not down.
+func TestOlderBuildThatListensIsNotPassedOver(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		nodes := oldCluster(t, 3, metadata.Level6)
+		old := others(nodes, controllerOf(t, nodes...))[0]
+		old.stepped.Store(true)
+		upgraded := others(nodes, old)
+		for _, n := range upgraded {
+			n.kill()
+			n.upgrade()
+			allRegistered(t, n)
+		}
+		if old.Governs() {
+			if err := old.handOver(t.Context(), old.quorum.Load(), id(upgraded[0])); err != nil {
+				t.Fatal(err)
+			}
+		}
+		time.Sleep(time.Minute) // virtual
+		if got := upgraded[0].Image().Level; got != metadata.Level6 || old.Governs() {
+			t.Fatalf("the level is %d, and the older build is the controller: %t", got, old.Governs())
+		}
+		old.kill()
+		allReady(t, upgraded...)
+	})
 }
 
 func TestOlderBuildIsNotAdmitted(t *testing.T) {

@@ -153,11 +153,12 @@ func (r *reconciler) assignAgain(im *metadata.Image) {
 // current reports whether an image may be acted on. While a node replays its log
 // it passes through old images, in which a partition may be gone that it holds
 // again today; so nothing is done before the image holds this start's own
-// registration, which is younger than all of them.
+// registration, which is younger than all of them. Nor is anything done below the
+// lowest level that is served, where the node may yet go back to its old build.
 func (p *Plane) current(im *metadata.Image) bool {
 	self, epoch := p.control.Self()
 	n := im.Nodes[self]
-	return n != nil && (epoch != 0 && n.Epoch == epoch || plantReplayedImage)
+	return n != nil && im.IsServed() && (epoch != 0 && n.Epoch == epoch || plantReplayedImage)
 }
 
 // reconcile brings the replicas of this node from one image to another.

@@ -18,7 +18,7 @@
 // change.go (what differs between two images), codec.go and columns.go (bytes), digest.go (a checksum of the state),
 // indexes.go (what is derived from the topics), plant_*.go (planted bugs for testing the simulator).
 //
-// The cluster: cluster.go (forming), level.go (what its members may write for each other), voters.go,
+// The cluster: cluster.go (forming), level.go (what each format level changed), level_raise.go, voters.go,
 // security.go (how members and clients connect), recover.go (a cluster that lost its quorum for ever),
 // access.go (users, ACLs, tokens and quotas), producers.go (producer ids), group_config.go (settings of groups),
 // broker_config.go and broker_keys.go (settings of brokers), receipt.go (results of admin requests).

@@ -1,22 +1,12 @@
 package metadata
 
 import (
-	"cmp"
 	"fmt"
-	"slices"
 	"strings"
-	"time"
 
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/refusal"
 )
-
-func init() {
-	registerCommand(&ReportLevels{}, "report_levels", Repeatable)
-	registerCommand(&RaiseLevel{}, "raise_level", Repeatable)
-	registerResult(&LevelResult{}, "level")
-	registerRecord(&LevelRaised{}, "level_raised", Level1) // every member reads the level that it raises to
-}
 
 // Level numbers what the nodes of a cluster may write for each other: records of the metadata
 // log, records of internal partitions, and batches in partition logs. A cluster writes at one
@@ -42,6 +32,8 @@ const (
 	Level7 Level = 7
 
 	LevelNewest = Level7
+	// LevelLowestServed is the floor for serving. A cluster below it is only replayed, and raised to it.
+	LevelLowestServed = Level7
 )
 
 // fieldLevels lists values in older records that a build without the level would ignore or
@@ -183,95 +175,4 @@ func Unreadable(subject string, level Level, levels Levels) *refusal.Refusal {
 	}
 	return refusal.New(refusal.LevelUnreadable, subject,
 		fmt.Sprintf("the cluster writes format level %d, this build reads level %s", level, levels), advice)
-}
-
-// ReportLevels corrects the levels that a registered node reads.
-type ReportLevels struct {
-	ID     model.NodeID    `json:"id"`
-	Epoch  model.NodeEpoch `json:"epoch"`
-	Levels Levels          `json:"levels"`
-}
-
-// decide notes which levels a node reads. Controllers of the release before did not write
-// it at the registration.
-func (c *ReportLevels) decide(im *Image, _ Env) (Decision, error) {
-	n := im.Nodes[c.ID]
-	if n == nil {
-		return Decision{}, nodeNotFound(c.ID)
-	}
-	if n.Epoch != c.Epoch || n.Levels == c.Levels {
-		return Decision{}, nil
-	}
-	changed := *n
-	changed.Levels = c.Levels
-	return Decision{Records: []Record{&NodeChanged{Node: &changed}}}, nil
-}
-
-// LevelBlockers are the members that keep the cluster from a level.
-func (im *Image) LevelBlockers(level Level) []*Node {
-	return slices.DeleteFunc(im.SortedNodes(), func(n *Node) bool { return n.Levels.Read(level) })
-}
-
-// RaiseLevel has the cluster write at a later level, once every member reads it. Result:
-// LevelResult.
-type RaiseLevel struct {
-	To     Level `json:"to,omitempty"` // 0: the newest
-	DryRun bool  `json:"dry_run,omitempty"`
-}
-
-// decide raises the level of the cluster. There is no way back, since members may have
-// written what older builds do not read.
-func (c *RaiseLevel) decide(im *Image, env Env) (Decision, error) {
-	to := cmp.Or(c.To, LevelNewest)
-	switch {
-	case to > LevelNewest || to < Level1:
-		return Decision{}, refusal.New(refusal.InvalidArgument, "level",
-			fmt.Sprintf("level is %d, this controller knows %s", to, Supported), "upgrade the controller first, or leave the level out")
-	case to < im.Level:
-		return Decision{}, refusal.New(refusal.InvalidArgument, "level",
-			fmt.Sprintf("the cluster writes format level %d, which cannot be lowered to %d", im.Level, to), "to go back, restore a backup from before")
-	case to == im.Level:
-		return Decision{Result: &LevelResult{Level: to}}, nil
-	}
-	if blockers := im.LevelBlockers(to); len(blockers) > 0 {
-		words := make([]string, len(blockers))
-		for i, n := range blockers {
-			words[i] = fmt.Sprintf("node %d (version %s) reads %s", n.ID, orUnknown(n.Version), n.Levels)
-		}
-		return Decision{}, refusal.New(refusal.LevelNotReadByAll, model.NodeID(blockers[0].ID).String(),
-			fmt.Sprintf("format level %d is not read by every member: %s", to, strings.Join(words, "; ")),
-			"upgrade these brokers, or remove them, and repeat")
-	}
-	d := Decision{Result: &LevelResult{Level: to}}
-	if !c.DryRun {
-		raised := &LevelRaised{Level: to}
-		if im.Level < Level6 && to >= Level6 {
-			raised.ReceiptsSince = env.Now
-		}
-		d.Records = []Record{raised}
-	}
-	return d, nil
-}
-
-func orUnknown(s string) string {
-	return cmp.Or(s, "unknown")
-}
-
-// LevelResult is the level that the cluster writes, or would on a dry run.
-type LevelResult struct {
-	Level Level `json:"level"`
-}
-
-// LevelRaised has the cluster write at a later level from here on.
-type LevelRaised struct {
-	Level Level `json:"level"`
-	// ReceiptsSince is set when the cluster reaches Level6. Earlier requests have no receipts.
-	ReceiptsSince time.Time `json:"receipts_since,omitzero"`
-}
-
-func (r *LevelRaised) apply(d *draft) {
-	d.image.Level = r.Level
-	if !r.ReceiptsSince.IsZero() {
-		d.image.Receipts.CompleteSince = r.ReceiptsSince
-	}
 }

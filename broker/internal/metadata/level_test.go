@@ -78,12 +78,20 @@ func TestNewRecordsWaitForTheirLevel(t *testing.T) {
 func TestLevelIsRaisedOnceAllReadIt(t *testing.T) {
 	node := func(id model.NodeID, reads Levels) NewNode { return NewNode{ID: id, Version: "1.0", Levels: reads} }
 	behind := formed(t, Level1, node(1, Levels{}))
+	behind.Nodes[1].Epoch = 5
+	alive := formed(t, Level1, node(1, Levels{}))
+	alive.Nodes[1].Fenced = false
+	type down = map[model.NodeID]model.NodeEpoch
 	for _, c := range []struct {
 		image  *Image
 		raise  RaiseLevel
 		reason refusal.Reason // "": it is raised
 	}{
 		{behind, RaiseLevel{}, refusal.LevelNotReadByAll},
+		{behind, RaiseLevel{Down: down{1: 5}}, ""},
+		{behind, RaiseLevel{Down: down{1: 4}}, refusal.LevelNotReadByAll}, // It has registered since.
+		{alive, RaiseLevel{Down: down{1: 0}}, refusal.LevelNotReadByAll},
+		{formed(t, Level1, node(1, Supported)), RaiseLevel{To: Level6}, refusal.InvalidArgument},
 		{formed(t, Level1, node(1, Supported)), RaiseLevel{}, ""},
 		{formed(t, Level2, node(1, Supported)), RaiseLevel{To: Level1}, refusal.InvalidArgument},
 		{formed(t, Level1, node(1, Supported)), RaiseLevel{To: LevelNewest + 1}, refusal.InvalidArgument},

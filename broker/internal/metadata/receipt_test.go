@@ -96,7 +96,7 @@ func TestAttemptGoesOnOnlyFromTheReceiptThatItHasRead(t *testing.T) {
 func TestReceiptsBeginWithLevel6(t *testing.T) {
 	t.Parallel()
 	im, now := formed(t, Level5), time.Unix(1e9, 0)
-	d, err := (&Claim{}).Decide(im, &RaiseLevel{To: Level6}, Env{Now: now})
+	d, err := (&Claim{}).Decide(im, &RaiseLevel{}, Env{Now: now})
 	if err != nil || len(d.Records) != 1 {
 		t.Fatalf("at level 5 a command with a claim gives %d records, %v", len(d.Records), err)
 	}

@@ -512,8 +512,7 @@ var changes = []change{
 	},
 	{method: "ChangeTls", request: `{"mode":"OPTIONAL"}`, answerHas: `"mode":"OPTIONAL"`},
 	{
-		method: "FinalizeUpgrade", flags: map[string]string{"format-level": "5"}, request: `{}`, keepsNoReceipt: true,
-		effects: func(r *adminRig) int { return r.countBatches(hasRecord[*metadata.LevelRaised]) },
+		method: "FinalizeUpgrade", request: `{}`, keepsNoReceipt: true, hasNoEffectToCount: true,
 	},
 	{
 		method: "SetLogLevel", request: `{"level":"debug"}`, answerHas: "debug", keepsNoReceipt: true,

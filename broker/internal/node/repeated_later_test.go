@@ -92,8 +92,7 @@ func (r *adminRig) repeatLater(c change, request string, hasActed bool, began ti
 
 // No method is exempt: one that is idempotent would still undo what others have done since.
 func TestNoChangeIsRepeatedOnceItsReceiptMayBeGone(t *testing.T) {
-	withAdminRig(t, map[string]string{"format-level": "5"}, func(t *testing.T, r *adminRig) {
-		r.do("FinalizeUpgrade", `{}`)
+	withAdminRig(t, raisedFromLevel5, func(t *testing.T, r *adminRig) {
 		for _, c := range changes {
 			if !c.keepsNoReceipt {
 				_, err := r.send(r.controller(), c.method, `{}`, idHeader, someID+c.method, ageHeader, "3600000")

@@ -87,23 +87,18 @@ func TestReceiptIsForOneCallerAndRequestAndShowsNoSecret(t *testing.T) {
 	})
 }
 
+// raisedFromLevel5 forms a cluster that has no receipts of the time before its start.
+var raisedFromLevel5 = map[string]string{formedAt: "5"}
+
 func TestChangeIsNotRepeatedWhereItsReceiptMayBeMissing(t *testing.T) {
-	withAdminRig(t, map[string]string{"format-level": "5"}, func(t *testing.T, r *adminRig) {
+	withAdminRig(t, raisedFromLevel5, func(t *testing.T, r *adminRig) {
 		const request = `{"name":"shop"}`
-		end, began := r.arm(loss{connection: requestLost}, false), time.Now()
-		_, err := r.call(r.nodes[0], "CreateNamespace", request, time.Minute)
-		end()
-		if !client.IsReason(err, client.ReasonOutcomeUnknown) || time.Since(began) > time.Second {
-			t.Errorf("at level 5 the client gave %v after %v", err, time.Since(began))
-		}
 		repeatAfter := func(age string) error {
 			_, err := r.send(r.nodes[1], "CreateNamespace", request, idHeader, otherID, ageHeader, age)
 			return err
 		}
-		wantRefused(t, "a repetition at level 5", repeatAfter("10"), "OUTCOME_UNKNOWN")
-		r.do("FinalizeUpgrade", `{}`)
 		time.Sleep(time.Second) // virtual
-		wantRefused(t, "a request from before the upgrade", repeatAfter("2000"), "OUTCOME_UNKNOWN")
+		wantRefused(t, "a request from before the upgrade", repeatAfter("60000"), "OUTCOME_UNKNOWN")
 		wantRefused(t, "an age that is no number", repeatAfter("soon"), "OUTCOME_UNKNOWN")
 		if err := repeatAfter("500"); err != nil {
 			t.Errorf("a request from after the upgrade, of which none has had an effect: %v", err)
@@ -180,21 +175,5 @@ func TestResetThatWasCutShortIsUnknownOnceTheGroupHasMoved(t *testing.T) {
 		if got := r.number("committed", "DescribeGroup", `{"group_id":"billing"}`); got != 3 {
 			t.Errorf("the group is at %d, expected 3", got)
 		}
-	})
-}
-
-func TestResultsAreKeptAtLevelSix(t *testing.T) {
-	withAdminRig(t, map[string]string{"format-level": "6"}, func(t *testing.T, r *adminRig) {
-		twice := func(method, request, id string) {
-			first, err := r.send(r.nodes[0], method, request, idHeader, id)
-			if err != nil {
-				t.Fatal(err)
-			}
-			if again, err := r.send(r.nodes[1], method, request, idHeader, id); err != nil || again != first {
-				t.Errorf("the repetition of %s got %s, %v; expected %s", method, again, err, first)
-			}
-		}
-		twice("CreateTopic", `{"name":"once"}`, someID)
-		twice("FinalizeUpgrade", `{}`, otherID)
 	})
 }

@@ -61,9 +61,6 @@ func secure(config keyring.Config, c Config, self string) (*keyring.Keyring, err
 		return nil, usage("--secure is for new clusters, and data directory %s belongs to one that speaks no TLS: leave --secure out, and change the "+
 			"whole cluster while it runs with `ister admin cluster tls`", c.DataDir)
 	}
-	if c.FormatLevel != 0 && metadata.Level(c.FormatLevel) < metadata.Level2 {
-		return nil, usage("--secure needs format level %d, --format-level is %d", metadata.Level2, c.FormatLevel)
-	}
 	forms := !c.Join && (len(c.SeedNodes) == 0 || slices.Contains(c.SeedNodes, self))
 	config.Found = config.Authority == nil && forms && len(c.SeedNodes) <= 1
 	if config.Authority == nil && !config.Found && (forms || c.JoinTokenFile == "") {

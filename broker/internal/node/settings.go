@@ -209,7 +209,7 @@ var Settings = []Setting{
 	{"voters", TypeInteger, "0", "how many voters a new cluster keeps by itself: 1, 3, 5 or 7; 0: chosen by hand", voters},
 	{"node-id", TypeInteger, "0", "wanted node id, 1 or more; 0: the controller gives one", nodeID(func(c *Config) *model.NodeID { return &c.NodeID })},
 	{"replace", TypeInteger, "0", "with --auto-join or --join: id of a dead broker whose place this one takes, also at its addresses", nodeID(func(c *Config) *model.NodeID { return &c.Replaces })},
-	{"format-level", TypeInteger, "0", "format level that a new cluster starts at, so that older builds can join; 0: the newest", count(0, func(c *Config) *int { return &c.FormatLevel })},
+	{"format-level", TypeInteger, "0", "format level that a new cluster starts at, 7 or more; 0: the newest", setFormatLevel},
 	{"rack", TypeString, "", "rack or zone, for spreading replicas and for consumers that read in their own", text(func(c *Config) *string { return &c.Rack })},
 	{"machine", TypeString, "", "name of the machine or Kubernetes node, so that health finds replicas that share one",
 		text(func(c *Config) *string { return &c.Machine })},
@@ -353,6 +353,16 @@ func count(least int, field func(*Config) *int) func(*Config, string) error {
 		*field(c) = int(n)
 		return nil
 	}
+}
+
+func setFormatLevel(c *Config, v string) error {
+	n, err := userinput.Int(v)
+	if err != nil || n != 0 && (n < int64(metadata.LevelLowestServed) || n > math.MaxInt32) {
+		return fmt.Errorf("expected 0, or %d or more, since this build serves no lower level; leave it out",
+			metadata.LevelLowestServed)
+	}
+	c.FormatLevel = int(n)
+	return nil
 }
 
 func between(least, most int, field func(*Config) *int) func(*Config, string) error {

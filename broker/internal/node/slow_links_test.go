@@ -29,19 +29,18 @@ func TestWritesResumeOverSlowLinks(t *testing.T) {
 		slow     string
 		delay    time.Duration // in each direction
 		isSilent bool          // the controller's machine answers nothing, as after a power cut
-		level    string
 	}{
-		{"one broker", 300 * time.Millisecond, false, "5"},
-		{"one broker", time.Second, true, "4"},
-		{"one broker", 2 * time.Second, true, "5"},
-		{"the controller", 700 * time.Millisecond, false, "5"},
-		{"the survivors", 150 * time.Millisecond, true, "5"},
-		{"all", 300 * time.Millisecond, true, "5"},
-		{"all", 2 * time.Second, false, "4"},
-		{"all", 5 * time.Second, false, "5"},
+		{"one broker", 300 * time.Millisecond, false},
+		{"one broker", time.Second, true},
+		{"one broker", 2 * time.Second, true},
+		{"the controller", 700 * time.Millisecond, false},
+		{"the survivors", 150 * time.Millisecond, true},
+		{"all", 300 * time.Millisecond, true},
+		{"all", 2 * time.Second, false},
+		{"all", 5 * time.Second, false},
 	} {
 		t.Run(fmt.Sprintf("%+v", c), func(t *testing.T) {
-			inVirtualTime(t, map[string]string{"format-level": c.level}, func(cluster *virtualCluster) {
+			inVirtualTime(t, nil, func(cluster *virtualCluster) {
 				bound := 10*time.Second + 40*2*c.delay
 				first := cluster.controller()
 				rest := cluster.others(first)
@@ -62,9 +61,7 @@ func TestWritesResumeOverSlowLinks(t *testing.T) {
 				}
 				dead.kill()
 				cluster.writeWithin(bound, "after the controller's death")
-				if c.level == "5" {
-					cluster.awaitReady(cluster.others(dead)...) // which takes a lease
-				}
+				cluster.awaitReady(cluster.others(dead)...) // which takes a lease
 			})
 		})
 	}

@@ -8,6 +8,7 @@ import (
 	"net"
 	"os"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -88,6 +89,9 @@ func onClusterOf(t *testing.T, voters int, flags map[string]string, test func(*v
 	test(c)
 }
 
+// formedAt stands among the flags for a format level that --format-level refuses. The cluster is raised from it at once.
+const formedAt = "formed at"
+
 func (c *virtualCluster) newNode(host, seeds string, flags map[string]string) *virtualNode {
 	values := map[string]string{
 		"data-dir": "/data", "seed-nodes": seeds, "insecure": "true", "disk-reserve-bytes": "0", "rack": host,
@@ -105,6 +109,7 @@ func (c *virtualCluster) newNode(host, seeds string, flags map[string]string) *v
 	if err != nil {
 		c.t.Fatal(err)
 	}
+	config.FormatLevel, _ = strconv.Atoi(flags[formedAt])
 	n := &virtualNode{host: host, machine: c.network.PowerOn(host), config: config}
 	n.narrowDisk = &narrowDisk{FS: vfs.NewMemory()}
 	n.disk = vfs.NewFaulty(n.narrowDisk)

@@ -20,7 +20,7 @@ func parseNetwork(host string) netip.Prefix {
 }
 
 // HasPlainHost reports whether the host is AnyHost, or a single address in the canonical form that a connection's
-// address has. Builds before format level 3 understand no other hosts.
+// address has.
 func (r Rule) HasPlainHost() bool {
 	address, err := netip.ParseAddr(r.Host)
 	return r.Host == AnyHost || err == nil && address.Unmap().String() == r.Host

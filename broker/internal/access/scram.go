@@ -89,9 +89,6 @@ func keyed(m Mechanism, key []byte, text string) []byte {
 
 const saltMax = 256
 
-// HasShortSalt reports a salt with which builds before format level 4 refuse to compare a password.
-func (s Scram) HasShortSalt() bool { return len(s.Salt) < 8 }
-
 func checkScram(m Mechanism, salt []byte, iterations int) error {
 	switch {
 	case m.hash() == nil:

@@ -69,8 +69,7 @@ func rebuildAfterOf(im *metadata.Image, b *adminv1.Balancing) (time.Duration, er
 	case after < rebuildAfterMin:
 		return 0, invalid("rebuild_after_seconds", after.String(), fmt.Sprintf("at least %v, or 0", rebuildAfterMin))
 	}
-	// An older controller would drop the field without a word.
-	return after, im.Needs(metadata.Level7, metadata.RebuildFeature)
+	return after, nil
 }
 
 func balancingOf(b *adminv1.Balancing) (metadata.Balancing, error) {

@@ -34,7 +34,6 @@ func (s brokerConfigService) GetBrokerConfig(
 func (s brokerConfigService) AlterBrokerConfig(
 	ctx context.Context, request *adminv1.AlterBrokerConfigRequest,
 ) (*adminv1.AlterBrokerConfigResponse, error) {
-	im := s.backend.Image()
 	node, err := s.optionalMember("broker_id", request.GetBrokerId())
 	if err != nil {
 		return nil, err
@@ -57,9 +56,6 @@ func (s brokerConfigService) AlterBrokerConfig(
 			out.Config = r.Config
 		}
 		return out
-	}
-	if isNeeded, err := cmd.NeedsController(im); !isNeeded {
-		return answer(metadata.Decided{}), err
 	}
 	return proposeAnswering(ctx, s.service, cmd, answer)
 }

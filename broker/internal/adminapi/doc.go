@@ -12,8 +12,7 @@
 //   - A call whose answer was lost is repeated only where the API declares the
 //     method idempotent or free of side effects; otherwise the caller is told
 //     OUTCOME_UNKNOWN.
-//   - From format level 6 on, a change with a request id has its effect once, and
-//     every repetition gets the first result.
+//   - A change with a request id has its effect once, and every repetition gets the first result.
 //   - Once authorization is on, every method needs a permission, and so has one. Only a
 //     login or a certificate says who asks; a node that sends a request on adds no
 //     rights to it.

@@ -279,72 +279,14 @@ func TestRemovingTheControllerIsFollowed(t *testing.T) {
 	}
 }
 
-// TestHungControllerIsLeft: when another node becomes the controller while the old
-// one hangs with a call, the call goes to the new one if it may be repeated, and
-// its outcome is called unknown if not. From format level 6 on, every change may.
+// TestHungControllerIsLeft: when another node becomes the controller while the old one hangs with a change, the change
+// goes to the new one.
 func TestHungControllerIsLeft(t *testing.T) {
-	create := func(admin *client.Client) error {
-		_, err := admin.Topics.CreateTopic(context.Background(), &adminv1.CreateTopicRequest{Name: "orders"})
-		return err
-	}
-	for _, call := range []struct {
-		name   string
-		level  metadata.Level
-		do     func(*client.Client) error
-		reason string
-	}{
-		{"cordon", metadata.Level5, func(admin *client.Client) error {
-			_, err := admin.Brokers.Cordon(context.Background(), &adminv1.CordonRequest{BrokerId: 2})
-			return err
-		}, ""},
-		{"create", metadata.Level5, create, client.ReasonOutcomeUnknown},
-		{"create with a receipt", metadata.Level6, create, ""},
-	} {
-		t.Run(call.name, func(t *testing.T) {
-			t.Parallel()
-			c := newCluster(t, 3)
-			c.setLevel(call.level)
-			// Node 2 rests between its attempts, and a pause of the process must not use up its wait then.
-			c.controllerWait = time.Minute
-			c.listen(2)
-			hold := make(chan struct{})
-			defer close(hold)
-			c.mu.Lock()
-			c.hold = hold
-			c.mu.Unlock()
-			done := make(chan error, 1)
-			go func() { done <- call.do(c.client(2)) }()
-			<-c.arrived
-			c.mu.Lock()
-			c.hold, c.controller = nil, 3
-			c.mu.Unlock()
-			err := <-done
-			if call.reason == "" && err != nil || call.reason != "" && !client.IsReason(err, call.reason) {
-				t.Errorf("got %v, expected %q", err, call.reason)
-			}
-		})
-	}
-}
-
-func (c *cluster) setLevel(level metadata.Level) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	changed := *c.image
-	changed.Level = level
-	c.image = &changed
-}
-
-func (c *cluster) asked(id nodeID) int {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.nodes[id].requests
-}
-
-// TestLostAnswerOfAChangeIsUnknown: a call that is not safe to repeat and whose
-// answer was lost is neither repeated nor called a failure.
-func TestLostAnswerOfAChangeIsUnknown(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3)
-	c.setLevel(metadata.Level5)
+	// Node 2 rests between its attempts, and a pause of the process must not use up its wait then.
+	c.controllerWait = time.Minute
+	c.listen(2)
 	hold := make(chan struct{})
 	defer close(hold)
 	c.mu.Lock()
@@ -356,13 +298,18 @@ func TestLostAnswerOfAChangeIsUnknown(t *testing.T) {
 		done <- err
 	}()
 	<-c.arrived
-	c.nodes[1].server.Close()
-	if err := <-done; !client.IsReason(err, client.ReasonOutcomeUnknown) {
-		t.Errorf("got %v, expected OUTCOME_UNKNOWN", err)
+	c.mu.Lock()
+	c.hold, c.controller = nil, 3
+	c.mu.Unlock()
+	if err := <-done; err != nil {
+		t.Error(err)
 	}
-	if n := c.asked(1); n != 1 {
-		t.Errorf("the change was sent %d times, expected once", n)
-	}
+}
+
+func (c *cluster) asked(id nodeID) int {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.nodes[id].requests
 }
 
 func TestFaultsAreInternal(t *testing.T) {

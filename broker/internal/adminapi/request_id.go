@@ -27,7 +27,7 @@ const (
 	requestIDHeader = "Ister-Request-Id"
 	// requestAgeHeader marks a repetition, with the milliseconds since the request was first sent.
 	requestAgeHeader = "Ister-Request-Age"
-	// receiptsHeader, in the answer of /healthz, says whether a repetition is safe: on, off or unknown.
+	// receiptsHeader, in the answer of /healthz, tells clients that a repetition is safe. It is always "on".
 	receiptsHeader = "Ister-Receipts"
 	// receiptHeader qualifies a refusal with one of the three values below.
 	receiptHeader = "Ister-Receipt"
@@ -69,17 +69,6 @@ func errReceiptLost(why string) error {
 	no := refusal.New(refusal.OutcomeUnknown, "request id", "the request may or may not have been done: "+why,
 		"look at the present state before repeating it")
 	return receiptError{no, receiptLost}
-}
-
-// receiptsState is the value of receiptsHeader. Level 6 is never lowered, and every member of such a cluster reads it.
-func (s *service) receiptsState() string {
-	switch {
-	case s.backend.Image().Level >= metadata.Level6:
-		return "on"
-	case s.backend.RulesAge() == RulesPresent:
-		return "off"
-	}
-	return "unknown" // The node still replays its metadata.
 }
 
 // firstSent reads requestAgeHeader as a time of this node's clock. It is zero for a first attempt. An age that cannot
@@ -133,10 +122,10 @@ func (s *service) newAttempt(ctx context.Context, request connect.AnyRequest) (*
 	}
 	from := originOf(ctx)
 	mayRunAgain, isExempt := withoutReceipt[procedure]
-	if isExempt || s.backend.Image().Level < metadata.Level6 {
+	if isExempt {
 		mayRunAgain = mayRunAgain || request.Spec().IdempotencyLevel == connect.IdempotencyIdempotent
 		if !from.firstSent.IsZero() && !mayRunAgain {
-			return nil, s.errNoReceipts(isExempt)
+			return nil, errReceiptLost("the cluster keeps no results of this method")
 		}
 		return nil, nil
 	}
@@ -148,18 +137,6 @@ func (s *service) newAttempt(ctx context.Context, request connect.AnyRequest) (*
 	a.binding.Request = a.box.digest("request", procedure, string(body))
 	a.binding.Login = a.box.digest("login", from.certified.String(), from.login)
 	return a, nil
-}
-
-// errNoReceipts refuses the repetition of a change that got no receipt.
-func (s *service) errNoReceipts(isExempt bool) error {
-	switch {
-	case isExempt:
-		return errReceiptLost("the cluster keeps no results of this method")
-	case s.receiptsState() == "off":
-		return errReceiptLost("the cluster keeps no results below format level 6")
-	}
-	return refusal.New(refusal.NodeNotReady, "", "this node does not have the present metadata yet",
-		"try again in a moment, or ask another broker")
 }
 
 // run answers with the result of an earlier attempt, or else runs the handler and keeps its result. loginErr says why

@@ -32,8 +32,7 @@ func setBasis(ctx context.Context, now basis) {
 	}
 }
 
-// hasMovedOn reports the plan of an earlier attempt that has another basis, and so may have been carried out. The plans
-// of brokers that read only format level 6 have none.
+// hasMovedOn reports the plan of an earlier attempt that has another basis, and so may have been carried out.
 func hasMovedOn(ctx context.Context, now basis) bool {
 	a := attemptOf(ctx)
 	return a != nil && a.found != nil && a.found.Basis != now

@@ -382,7 +382,7 @@ func (p *Plane) handle() {
 // proposal is a command on its way to the controller.
 type proposal struct {
 	Command json.RawMessage `json:"command"`
-	// Claim is the receipt to write with the command. Only a cluster at format level 6 has any.
+	// Claim is the receipt to write with the command.
 	Claim   *metadata.Claim `json:"claim,omitempty"`
 	decoded metadata.Command
 }

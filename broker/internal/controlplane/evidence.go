@@ -131,7 +131,7 @@ func (p *Plane) Check(ctx context.Context, q membership.Question) (membership.Ch
 	if q.Change.IsPreflight() {
 		return ask(p, ctx, verbCheck, q)
 	}
-	// An older controller would not know the question. The admin API sends its request on instead.
+	// Only the controller answers. The admin API sends its request on.
 	term := p.term.Load()
 	if term == nil {
 		return membership.Check{}, p.notController()

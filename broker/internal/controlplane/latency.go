@@ -133,7 +133,7 @@ func (term *controllerTerm) roundTrip(n *metadata.Node) time.Duration {
 
 // adjustLease fits the length of a node's leases to its link and to the quorum, whose proofs they rest on.
 func (term *controllerTerm) adjustLease(ctx context.Context, n *metadata.Node) {
-	if term.plane.Image().Level < metadata.Level5 {
+	if !term.plane.Image().IsServed() {
 		return
 	}
 	wanted := wantedLease(term.plane.timing.Lease, max(term.roundTrip(n), term.plane.quorumRoundTrip()))

@@ -43,9 +43,7 @@ func (p listenerProbe) isDue(n *metadata.Node) bool {
 	return p.epoch != n.Epoch || p.failures > 0 && time.Since(p.at) >= pause
 }
 
-func (term *controllerTerm) probesListeners(im *metadata.Image) bool {
-	return term.plane.cfg.ProbeListeners != nil && im.Level >= metadata.Level7
-}
+func (term *controllerTerm) probesListeners() bool { return term.plane.cfg.ProbeListeners != nil }
 
 // watchListeners keeps Node.IsUnreachable up to date during the term.
 func (term *controllerTerm) watchListeners(ctx context.Context) {
@@ -54,7 +52,7 @@ func (term *controllerTerm) watchListeners(ctx context.Context) {
 		changed := term.plane.machine.changed.C()
 		var again <-chan time.Time
 		im := term.plane.Image()
-		if term.probesListeners(im) && (len(im.Nodes) > 1 || im.IsUnreachable(term.self)) {
+		if term.probesListeners() && (len(im.Nodes) > 1 || im.IsUnreachable(term.self)) {
 			term.probeListeners(ctx, im, latest)
 			if pause := term.judgeListeners(ctx, latest); pause > 0 {
 				again = time.After(pause)
@@ -157,7 +155,7 @@ func (term *controllerTerm) awaitListeners(ctx context.Context, n *metadata.Node
 		defer term.mu.Unlock()
 		return term.contact(n.ID).listenersJudged >= n.Epoch
 	}
-	if term.probesListeners(term.plane.Image()) {
+	if term.probesListeners() {
 		term.pollFor(ctx, listenerWait, isJudged)
 	}
 }

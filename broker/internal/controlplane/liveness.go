@@ -13,7 +13,6 @@ import (
 	"github.com/ister-mq/ister/broker/internal/peer"
 	"github.com/ister-mq/ister/broker/internal/quorum"
 	"github.com/ister-mq/ister/broker/internal/refusal"
-	"github.com/ister-mq/ister/broker/internal/traffic"
 	"github.com/ister-mq/ister/internal/leaf/sleep"
 )
 
@@ -111,12 +110,10 @@ func (term *controllerTerm) hear(h heartbeat) (a heartbeatAnswer, err error) {
 		ahead := h.Clock.Round(0).Sub(term.plane.now().Round(0)) // of the wall clocks, which Round leaves
 		c.clockAhead = &ahead
 	}
-	var grown traffic.Counts
 	if h.Report != nil && h.Report.Partial && !c.reported {
 		h.Report = nil // It builds on what another term was told. The response asks for a whole one.
 	}
 	if h.Report != nil {
-		grown = growth(im, h, c.report.Bytes)
 		c.takeReport(*h.Report)
 		c.followers = nil
 		term.resizes.Add(uint64(len(h.Report.Bytes)))
@@ -134,7 +131,7 @@ func (term *controllerTerm) hear(h heartbeat) (a heartbeatAnswer, err error) {
 	unfence := n.Fenced && c.ready(n) && !c.changed
 	term.mu.Unlock()
 	if h.Report != nil {
-		term.meters.note(h, grown)
+		term.meters.note(h)
 		term.reported.Fire()
 	}
 	if unfence {

@@ -18,7 +18,7 @@ func TestAHeartbeatWaitsForNoReaderOfTheTraffic(t *testing.T) {
 	m.with(func(*traffic.Ledger, time.Time) {
 		go func() {
 			defer close(noted)
-			m.note(heartbeat{Node: 1, Report: &membership.Report{Traffic: sample}}, nil)
+			m.note(heartbeat{Node: 1, Report: &membership.Report{Traffic: sample}})
 		}()
 		select {
 		case <-noted:

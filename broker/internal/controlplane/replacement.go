@@ -3,24 +3,19 @@ package controlplane
 import (
 	"context"
 	"fmt"
-	"time"
 
 	"github.com/ister-mq/ister/broker/internal/membership"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
-	"github.com/ister-mq/ister/broker/internal/refusal"
 )
 
-// activeWait bounds how long a replacement below level 3 waits for the new node.
-const activeWait = 5 * time.Second
-
 // ReplaceNode adds the node at an admin address, brings it into service, and has old decommissioned once it is active.
-// Repeating it is fine. An older controller would not know the request, so only this node's term takes it: elsewhere
-// it is refused with NOT_CONTROLLER, and the admin API sends its request on.
+// Repeating it is fine. Only this node's term takes the request: elsewhere it is refused with NOT_CONTROLLER, and the
+// admin API sends its request on.
 func (p *Plane) ReplaceNode(
 	ctx context.Context, old model.NodeID, adminAddress string, dryRun bool,
 ) (membership.NodeInfo, error) {
-	ctx, cancel := withTimeout(ctx, askTimeout+activeWait)
+	ctx, cancel := withTimeout(ctx, askTimeout)
 	defer cancel()
 	term := p.term.Load()
 	if term == nil {
@@ -54,25 +49,10 @@ func (term *controllerTerm) replace(ctx context.Context, old, id model.NodeID) e
 	}
 	// The replacement is recorded first. Otherwise healing could take the new node for one more broker, and give it
 	// replicas beside those of the old one, which then would have nowhere to go.
-	isRemembered := term.plane.Image().Level >= metadata.Level3
-	if isRemembered {
-		if err := term.submit(ctx, &metadata.ReplaceNode{Old: old, New: id}).err; err != nil {
-			return err
-		}
-	}
-	err = term.submit(ctx, &metadata.Serve{Nodes: []model.NodeID{id}, Voters: votersNow(m)}).err
-	if err != nil || isRemembered {
+	if err := term.submit(ctx, &metadata.ReplaceNode{Old: old, New: id}).err; err != nil {
 		return err
 	}
-	// The next controller may be of a build that would forget it, so it has to be finished within the request.
-	waiting, cancel := context.WithTimeout(ctx, activeWait)
-	defer cancel()
-	if !term.plane.until(waiting, func(im *metadata.Image) bool { return im.CanPlace(id) }) {
-		return refusal.New(refusal.NodeNotCaughtUp, refusal.OfNode(id),
-			fmt.Sprintf("broker %d was added and is not active yet; broker %d stays until then", id, old),
-			fmt.Sprintf("repeat the request; `cluster preflight join %d` says what it waits for", id))
-	}
-	return term.supersede(ctx, old, id, 0)
+	return term.submit(ctx, &metadata.Serve{Nodes: []model.NodeID{id}, Voters: votersNow(m)}).err
 }
 
 // supersede begins the decommission of a node whose successor is active.

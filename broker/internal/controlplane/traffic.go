@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/ister-mq/ister/broker/internal/membership"
-	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/placement"
 	"github.com/ister-mq/ister/broker/internal/traffic"
@@ -57,17 +56,15 @@ func (m *meters) takeQueue() {
 	}
 }
 
-// note takes in the report of a heartbeat. Grown stands in for a missing sample.
-func (m *meters) note(h heartbeat, grown traffic.Counts) {
+// note takes in the report of a heartbeat.
+func (m *meters) note(h heartbeat) {
+	sample := h.Report.Traffic
+	if sample == nil {
+		return
+	}
 	arrived := time.Now()
 	m.queueMu.Lock()
-	m.queue = append(m.queue, func(ledger *traffic.Ledger) {
-		if sample := h.Report.Traffic; sample != nil {
-			ledger.Add(h.Node, h.Epoch, *sample, arrived)
-		} else {
-			ledger.AddGrowth(h.Node, grown, arrived)
-		}
-	})
+	m.queue = append(m.queue, func(ledger *traffic.Ledger) { ledger.Add(h.Node, h.Epoch, *sample, arrived) })
 	m.queueMu.Unlock()
 	// A heartbeat must not wait for readers, or its node is fenced. The next holder of the lock takes the report in.
 	if m.mu.TryLock() {
@@ -105,22 +102,6 @@ func (term *controllerTerm) awaitTraffic(ctx context.Context) {
 func (m *meters) isIdle() (isIdle bool) {
 	m.with(func(ledger *traffic.Ledger, _ time.Time) { isIdle = ledger.IsIdle() })
 	return isIdle
-}
-
-// growth is by how much the partitions that a node leads have grown, if the node is of a release that sends no
-// samples. Other replicas do not count: one that has just been added grows without a client.
-func growth(im *metadata.Image, h heartbeat, before map[model.Partition]int64) traffic.Counts {
-	if h.Report.Traffic != nil {
-		return nil
-	}
-	grown := traffic.Counts{}
-	for id, size := range h.Report.Bytes {
-		known, isKnown := before[id]
-		if p := im.Partition(id); isKnown && size > known && p != nil && p.Leader == h.Node {
-			grown[id] = placement.Traffic{Written: size - known}
-		}
-	}
-	return grown
 }
 
 // reportWithTraffic is for the heartbeat loop, which owns p.told.

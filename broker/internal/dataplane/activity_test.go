@@ -82,36 +82,28 @@ func TestAuditFindsAReplicaThatChangedWhileIdle(t *testing.T) {
 	})
 }
 
-// A leader of an earlier release cannot be interrupted, and gets a new session.
 func TestNewPartitionDoesNotWaitForAParkedFetch(t *testing.T) {
-	for _, isOld := range []bool{false, true} {
-		inVirtualTime(t, metadata.Level5, 2, func(t *testing.T, c *cluster) {
-			leader := c.nodes[0]
-			if isOld {
-				c.stop(leader)
-				leader.levels = metadata.Levels{Lowest: metadata.Supported.Lowest, Highest: metadata.Level5}
-				c.start(leader, true)
-			}
-			l := leader.plane.local(c.topic("first", nil, 1, 2))
-			sessionNow := func() *session {
-				c.becomeIdle()
-				l.mu.Lock()
-				defer l.mu.Unlock()
-				return l.follows[0].session
-			}
-			before, began := sessionNow(), time.Now()
-			for i := range 3 {
-				c.send(c.topic(fmt.Sprint("new", i), nil, 1, 2), "a")
-				time.Sleep(10 * time.Millisecond) // The follower's next fetch is parked by then.
-			}
-			if took := time.Since(began); took >= interruptTimeout {
-				t.Errorf("old leader %v: the first records of three topics took %v", isOld, took)
-			}
-			if isReopened := sessionNow() != before; isReopened != isOld {
-				t.Errorf("old leader %v: session reopened %v", isOld, isReopened)
-			}
-		})
-	}
+	inVirtualTime(t, metadata.LevelNewest, 2, func(t *testing.T, c *cluster) {
+		leader := c.nodes[0]
+		l := leader.plane.local(c.topic("first", nil, 1, 2))
+		sessionNow := func() *session {
+			c.becomeIdle()
+			l.mu.Lock()
+			defer l.mu.Unlock()
+			return l.follows[0].session
+		}
+		before, began := sessionNow(), time.Now()
+		for i := range 3 {
+			c.send(c.topic(fmt.Sprint("new", i), nil, 1, 2), "a")
+			time.Sleep(10 * time.Millisecond) // The follower's next fetch is parked by then.
+		}
+		if took := time.Since(began); took >= interruptTimeout {
+			t.Errorf("the first records of three topics took %v", took)
+		}
+		if sessionNow() != before {
+			t.Error("the session was reopened")
+		}
+	})
 }
 
 // Topics come, grow and go at random, with pauses in which replicas become idle between two reports.

@@ -36,7 +36,7 @@ func (r *reconciler) assign(im *metadata.Image, state *metadata.Partition, epoch
 	var err error
 	if able {
 		var isWaiting bool
-		isWaiting, err = l.awaitsProducers(im, state, self)
+		isWaiting, err = l.awaitsProducers(state, self)
 		able = !isWaiting
 	}
 	if !able {
@@ -79,8 +79,7 @@ func (r *reconciler) assign(im *metadata.Image, state *metadata.Partition, epoch
 		l.steppedDown.Store(now.UnixNano())
 	}
 	for _, f := range l.follows {
-		// A follower whose start is doubted is told to begin anew as soon as it has left the ISR.
-		if f.ahead || leading && l.doubtsFollower(f) {
+		if f.ahead {
 			f.session.mark(f, true)
 		}
 	}

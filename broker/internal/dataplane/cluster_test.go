@@ -77,7 +77,6 @@ type testNode struct {
 	memory  *vfs.Memory
 	cfg     Config
 	epoch   model.NodeEpoch
-	levels  metadata.Levels // that it says it reads; zero for those of this build
 	lease   atomic.Bool
 	unheard atomic.Bool // no controller answers its commands
 
@@ -128,12 +127,7 @@ const testLagMax = 5 * time.Second
 
 func newCluster(t testing.TB, n int, change func(*Config)) *cluster {
 	t.Helper()
-	return newClusterAt(t, metadata.LevelNewest, n, change)
-}
-
-func newClusterAt(t testing.TB, level metadata.Level, n int, change func(*Config)) *cluster {
-	t.Helper()
-	return newClusterOn(t, nil, level, n, change)
+	return newClusterOn(t, nil, metadata.LevelNewest, n, change)
 }
 
 func newClusterOn(t testing.TB, network *virtualNetwork, level metadata.Level, n int, change func(*Config)) *cluster {
@@ -187,7 +181,7 @@ func (m *testNode) asNew() metadata.NewNode { return m.asNewOn(m.listener.Addr()
 func (m *testNode) asNewOn(address string) metadata.NewNode {
 	return metadata.NewNode{
 		ID: m.id, Incarnation: model.Incarnation(fmt.Sprintf("incarnation-%d", m.id)), Rack: fmt.Sprintf("rack-%d", m.id),
-		Levels:    cmp.Or(m.levels, metadata.Supported),
+		Levels:    metadata.Supported,
 		Endpoints: metadata.Endpoints{Kafka: fmt.Sprintf("kafka-%d:1", m.id), Admin: fmt.Sprintf("admin-%d:1", m.id), Raft: address},
 	}
 }

@@ -80,11 +80,6 @@ func (l *local) laggards(before model.Offset) (out laggards) {
 	return out
 }
 
-// canNoteStarts reports whether log starts can be written to the metadata now.
-func (p *Plane) canNoteStarts() bool {
-	return p.control.Image().Level >= metadata.Level4 && p.control.LeaseValid()
-}
-
 // advanceDeletion finishes a pending deletion if that is safe, and reports whether it still waits. note is set if the
 // metadata should get the start, which mayNote allows.
 func (l *local) advanceDeletion(mayNote bool) (waits bool, note *metadata.LogStart) {
@@ -150,7 +145,7 @@ func (l *local) finishDeletion() {
 
 // pursueDeletion follows beginDeletion, without the lock. A partition without followers is done when it returns.
 func (l *local) pursueDeletion() {
-	if waits, _ := l.advanceDeletion(l.plane.canNoteStarts()); waits {
+	if waits, _ := l.advanceDeletion(l.plane.control.LeaseValid()); waits {
 		l.plane.deletions.add(l)
 	}
 }
@@ -183,7 +178,7 @@ func (p *Plane) deletionLoop() {
 
 // advanceDeletions notes the starts that need it in one command, and returns the replicas that still wait.
 func (p *Plane) advanceDeletions(locals []*local) (waiting []*local) {
-	waiting, noted, starts := advanceEach(locals, p.canNoteStarts)
+	waiting, noted, starts := advanceEach(locals, p.control.LeaseValid)
 	if len(noted) == 0 {
 		return waiting
 	}
@@ -251,7 +246,7 @@ func (l *local) deletionOutcome(before model.Offset) (start model.Offset, isDone
 		}
 		return 0, false, errNotLeading(l.id)
 	}
-	if away := l.laggards(before).eligible; away != model.NoNode && !l.plane.canNoteStarts() &&
+	if away := l.laggards(before).eligible; away != model.NoNode && !l.plane.control.LeaseValid() &&
 		time.Since(l.deletion.since) > l.plane.cfg.LagMax {
 		return 0, false, refusal.New(refusal.NotEnoughReplicas, l.id.String(),
 			fmt.Sprintf("the records before offset %d are not deleted yet: broker %d may have them and be elected",

@@ -54,7 +54,7 @@ func TestDeletedRecordsNeverReturn(t *testing.T) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
 			random := rand.New(rand.NewPCG(seed, 37))
-			c := newClusterAt(t, metadata.Level3+metadata.Level(seed%2), 3, longPolls)
+			c := newCluster(t, 3, longPolls)
 			id := c.topic("orders", map[string]string{metadata.KeyRetentionBytes: "0"}, 1, 2, 3)
 			var start, end model.Offset
 			for range 6 {
@@ -156,19 +156,6 @@ func TestSuccessorFinishesTheDeletionThatItsLeaderBegan(t *testing.T) {
 	if got := last.offset(t, id, dataapi.TimestampEarliest); got.Offset != 2 {
 		t.Errorf("the earliest offset is %+v, want 2", got)
 	}
-}
-
-func TestDeletionWaitsForAnEligibleReplicaBelowLevel4(t *testing.T) {
-	c := newClusterAt(t, metadata.Level3, 2, longPolls)
-	id, leader := c.topic("orders", map[string]string{metadata.KeyMinISR: "2"}, 1, 2), c.nodes[0]
-	c.send(id, "a", "b", "c")
-	c.stopAndFence(c.nodes[1])
-	wantRefusal(t, leader.deleteRecords(t.Context(), id, 2).Err, refusal.NotEnoughReplicas)
-	if got := leader.offset(t, id, dataapi.TimestampEarliest); got.Offset != 0 {
-		t.Errorf("the earliest offset is %+v, which the other replica could take back", got)
-	}
-	c.start(c.nodes[1], true) // as the refusal advises
-	eventually(t, "it ends", func() bool { return leader.offset(t, id, dataapi.TimestampEarliest).Offset == 2 })
 }
 
 // The survivor ends before the records that were deleted.

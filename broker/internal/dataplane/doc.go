@@ -110,7 +110,6 @@
 //	repair.go         how such a replica becomes whole again, or is replaced as the leader
 //	lost_producers.go a replica that has lost its producer snapshots gets the state from its leader
 //	presence.go       noticing that files or whole logs are gone
-//	old_starts.go     log starts of earlier releases, which may come from lost files
 //	fork.go           closing and keeping replicas when the metadata has forked
 //	restored.go       a data directory that is an older copy
 //	delete.go         DeleteRecords and DeleteBefore

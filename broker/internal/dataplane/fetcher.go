@@ -341,9 +341,6 @@ func (f *fetcher) syncThenQueue(m *member, log *segment.Log, end model.Offset) {
 func (f *fetcher) apply() error {
 	var syncing sync.WaitGroup
 	var again []*member
-	var doubted []model.Partition
-	im := f.plane.control.Image()
-	isLeaderOld := mayGuessStarts(im, f.leader)
 	bytes := 0
 	f.inSyncBytes = 0
 	f.onDisk.begin()
@@ -358,11 +355,6 @@ func (f *fetcher) apply() error {
 			continue
 		}
 		if news.Reason != "" {
-			f.retryLater(m)
-			continue
-		}
-		if isLeaderOld && l.doubtsLeader(im, f.leader, news) {
-			doubted = append(doubted, l.id)
 			f.retryLater(m)
 			continue
 		}
@@ -395,9 +387,6 @@ func (f *fetcher) apply() error {
 		f.plane.compactionHarm.syncs.add(synced)
 	}
 	f.plane.pacer.noteCopied(f.inSyncBytes, bytes-f.inSyncBytes, synced)
-	if len(doubted) > 0 {
-		f.plane.claimLead(f.ctx, doubted)
-	}
 	for _, m := range again {
 		if f == f.lanes.bulk {
 			m.local.uncache(now)

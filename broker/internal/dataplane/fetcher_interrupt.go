@@ -17,8 +17,7 @@ const (
 	reopenPerMember = 20 * time.Microsecond
 )
 
-// interruptRequest has the leader answer a request that is still parked, so that the next can carry new positions. A
-// leader of an earlier release cannot be asked for that, and gets a new session.
+// interruptRequest has the leader answer a request that is still parked, so that the next can carry new positions.
 func (f *fetcher) interruptRequest(number uint64) {
 	f.mu.Lock()
 	client, members := f.parked(number), len(f.members)
@@ -26,16 +25,9 @@ func (f *fetcher) interruptRequest(number uint64) {
 	if client == nil {
 		return
 	}
-	leader := f.plane.control.Image().Nodes[f.leader]
-	canInterrupt := leader != nil && leader.Levels.Read(metadata.Level6)
-	wait := time.Duration(members) * reopenPerMember
-	if canInterrupt {
-		wait += interruptTimeout + 2*f.plane.peers.SlowestRoundTrip()
-	}
+	wait := time.Duration(members)*reopenPerMember + interruptTimeout + 2*f.plane.peers.SlowestRoundTrip()
 	time.AfterFunc(wait, func() { f.abandonRequest(number) }) // first, since a dead connection may block the write
-	if canInterrupt {
-		client.Interrupt()
-	}
+	client.Interrupt()
 }
 
 // abandonRequest ends the session of a request that is still parked, so that another begins at once.

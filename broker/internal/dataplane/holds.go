@@ -96,15 +96,8 @@ func (p *Plane) isHeldAtLeader(q leaderQuestion) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	if !leadersKnowHolds(im) {
-		return false, errors.New("a broker of an earlier release may have begun a hold that only the controller knows")
-	}
 	return im.HoldsCompaction(q.Partition.Topic) || p.holds.cover(q.Partition.Topic), nil
 }
-
-// leadersKnowHolds reports whether every node waits for the leaders when it begins a hold. Builds that read format
-// level 3 do, whatever level the cluster writes.
-func leadersKnowHolds(im *metadata.Image) bool { return len(im.LevelBlockers(metadata.Level3)) == 0 }
 
 // holdRequest tells a leader of a hold. Its answer is whether the hold is in force there.
 type holdRequest struct {
@@ -230,9 +223,6 @@ func (p *Plane) awaitLeaders(ctx context.Context, id string, topics []model.Topi
 	defer cancel()
 	for retry := 0; ; retry++ {
 		im := p.control.Image()
-		if !leadersKnowHolds(im) {
-			return nil
-		}
 		nodes, leaderless := leadersOf(im, topics)
 		t := p.tellLeaders(ctx, nodes, holdRequest{Step: holdConfirm, ID: id})
 		err := t.err

@@ -118,11 +118,3 @@ func TestHoldWithoutAControllerLastsOrSaysThatItDidNot(t *testing.T) {
 		c.wantPermit(id, nil)
 	}
 }
-
-func TestLeadersPermitNothingBesideAnEarlierRelease(t *testing.T) {
-	c, id := compactedCluster(t, nil)
-	old := c.nodes[2]
-	c.must(&metadata.ReportLevels{ID: old.id, Epoch: old.epoch, Levels: metadata.Levels{Lowest: 1, Highest: 2}})
-	c.cutOff(true, c.nodes...)
-	c.wantPermit(id, errHoldsUnknown)
-}

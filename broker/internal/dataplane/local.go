@@ -87,8 +87,6 @@ type local struct {
 	copySyncs sync.WaitGroup
 
 	deletion deletion
-	// startAgreedWith is the latest leader of an earlier release whose log start was explained; see old_starts.go.
-	startAgreedWith process
 
 	readAt time.Time // when a consumer last read from it as a follower
 

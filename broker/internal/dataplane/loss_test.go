@@ -110,9 +110,6 @@ func (c *cluster) filled(t *testing.T, start model.Offset, flush string, nodes .
 		eventually(t, "every replica has all records", func() bool { return m.logEnd(id) == start+filledRecords })
 		m.leaveToDisk(t, id)
 		m.files(t, id).must(m.plane.local(id).log.SaveAge(0))
-		if c.image().Level < metadata.Level5 { // Nothing else proves there that a log existed.
-			m.files(t, id).must(m.plane.writeMarks(false))
-		}
 	}
 	return id
 }
@@ -196,20 +193,19 @@ func (c *cluster) wantWholeEverywhere(t *testing.T, id model.Partition, start mo
 	}
 }
 
-// Every harm comes at every moment. Who suffers it, the topic and the format level go round with different periods.
+// Every harm comes at every moment. Who suffers it and the topic go round with different periods.
 func TestLostFilesSpreadToNoOtherReplicaAndAreCopiedAnew(t *testing.T) {
 	victims := [][]int{{0}, {1}, {0, 1}, {1, 2}} // The first node leads.
-	levels := []metadata.Level{metadata.LevelNewest, metadata.Level4, metadata.Level3}
 	for i := range len(harms) * len(moments) {
 		h, moment, who := harms[i/len(moments)], moments[i%len(moments)], victims[i%len(victims)]
-		start, flush, level := model.Offset(8*(i%5%2)), "sync", levels[i%7%3]
+		start, flush := model.Offset(8*(i%5%2)), "sync"
 		if i%7 == 3 {
 			flush = "os"
 		}
-		name := fmt.Sprintf("%s/%s/nodes %v/start %d/%s/level %d", h.name, moment.name, who, start, flush, level)
+		name := fmt.Sprintf("%s/%s/nodes %v/start %d/%s", h.name, moment.name, who, start, flush)
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			c := newClusterAt(t, level, 3, nil)
+			c := newCluster(t, 3, nil)
 			id := c.filled(t, start, flush, 1, 2, 3)
 			nodes := xslices.Map(who, func(i int) *testNode { return c.nodes[i] })
 			moment.run(c, id, nodes, func(m *testNode) { h.do(m.files(t, id)) })
@@ -406,15 +402,10 @@ func TestDamageInTheOnlyReplicaIsAFindingUntilItIsGivenUp(t *testing.T) {
 }
 
 // The broker is killed before any checkpoint of high watermarks has the log.
-func TestLostDirectoryIsNoticedOnceTheUpgradeIsFinalized(t *testing.T) {
-	c := newClusterAt(t, metadata.Level4, 1, func(cfg *Config) { cfg.CheckpointInterval = time.Hour })
+func TestLostDirectoryIsNoticedWithoutACheckpoint(t *testing.T) {
+	c := newCluster(t, 1, func(cfg *Config) { cfg.CheckpointInterval = time.Hour })
 	id, m := c.topic("orders", nil, 1), c.nodes[0]
 	c.send(id, "first")
-	if _, err := m.memory.Stat(m.plane.opened.dir); !vfs.IsNotExist(err) {
-		t.Fatalf("format level 4 has the directory of level 5: %v", err)
-	}
-	c.must(&metadata.RaiseLevel{To: metadata.Level5})
-	eventually(t, "the level is carried out", func() bool { return m.plane.image.Load().Level == metadata.Level5 })
 	moments[1].run(c, id, c.nodes, func(m *testNode) {
 		f := m.files(t, id)
 		f.must(f.disk.RemoveAll(f.dir))

@@ -63,13 +63,11 @@ func (p *Plane) answerProducers(_ context.Context, _ peer.Identity, request json
 
 // awaitsProducers reports that a replica must take no role yet, since its leader has to give it the producer state. The
 // caller holds the lock by own.
-func (l *local) awaitsProducers(im *metadata.Image, state *metadata.Partition, self model.NodeID) (bool, error) {
+func (l *local) awaitsProducers(state *metadata.Partition, self model.NodeID) (bool, error) {
 	if !l.log.LacksProducers() {
 		return false, nil
 	}
-	leader := im.Nodes[state.Leader]
-	isCallUnknown := leader != nil && !leader.Levels.Read(metadata.Level5)
-	if state.Leader != self && !isCallUnknown {
+	if state.Leader != self {
 		sleep.Wake(l.plane.producersWanted)
 		return true, nil
 	}

@@ -55,10 +55,9 @@ func TestReplicaThatHasLostItsProducerSnapshotsStillKnowsARetry(t *testing.T) {
 	victims := [][]int{{0}, {1}, {0, 1}} // The first node leads.
 	for i := range len(victims) * len(moments) {
 		who, moment := victims[i/len(moments)], i%len(moments)
-		level := []metadata.Level{metadata.LevelNewest, metadata.Level4}[i%2]
-		t.Run(fmt.Sprintf("%s/nodes %v/level %d", moments[moment].name, who, level), func(t *testing.T) {
+		t.Run(fmt.Sprintf("%s/nodes %v", moments[moment].name, who), func(t *testing.T) {
 			t.Parallel()
-			c := newClusterAt(t, level, 3, nil)
+			c := newCluster(t, 3, nil)
 			id := c.withDeletedProducer(t, 1, 2, 3)
 			c.loseSnapshots(t, id, moment, xslices.Map(who, func(i int) *testNode { return c.nodes[i] }))
 			c.awaitWhole(t, id, 3, 4)
@@ -86,19 +85,6 @@ func TestProducerSnapshotsThatAreLostWhileTheBrokerRunsAreWrittenAgain(t *testin
 	c.leadWithAll(t, m, id)
 	if got := m.produceAs(id, 7, 2); got.Err != nil || got.Base != 2 {
 		t.Errorf("the retry is answered with %+v", got)
-	}
-}
-
-// A leader of an earlier release cannot be asked, and a rolling upgrade must not wait for it.
-func TestFollowerOfAnOldLeaderGoesOnWithoutItsProducerSnapshots(t *testing.T) {
-	c := newClusterAt(t, metadata.Level4, 3, nil)
-	id, old, follower := c.withDeletedProducer(t, 1, 2, 3), c.nodes[1], c.nodes[2]
-	c.restartAsOld(t, old, id, 0)
-	c.leadWithAll(t, old, id)
-	c.loseSnapshots(t, id, 0, []*testNode{follower})
-	c.awaitWhole(t, id, 3, 4)
-	if known, err := follower.plane.Producers(id); err != nil || len(known) > 0 {
-		t.Errorf("the follower knows %v (error: %v), which only a call can have told it", known, err)
 	}
 }
 

@@ -43,47 +43,30 @@ func (l *local) checkFiles() int {
 	return files
 }
 
-// openedMarks prove that logs have existed, which a log cannot do once its whole directory is gone. From format level 5
-// on, each log that has been opened has an empty file outside it. That file is not synced and its errors are ignored:
-// without it only this proof is missing, and one that is left over has a new replica copied, which it would be anyway.
+// openedMarks prove that logs have existed, which a log cannot do once its whole directory is gone. Each log that has
+// been opened has an empty file outside it. That file is not synced and its errors are ignored: without it only this
+// proof is missing, and one that is left over has a new replica copied, which it would be anyway.
 type openedMarks struct {
-	fs     vfs.FS
-	dir    string
-	isKept bool // only reconcile sets it
+	fs  vfs.FS
+	dir string
 }
 
 func (o *openedMarks) file(id model.Partition) string { return path.Join(o.dir, id.String()) }
 
-// keep begins to keep these files once the format level allows it, also for the logs that are open by then. It is
-// for reconcile only.
-func (o *openedMarks) keep(im *metadata.Image, self model.NodeID, replicas func() []*local) {
-	if o.isKept || im.Level < metadata.Level5 {
-		return
-	}
-	o.isKept = true
+// prepare comes before the first log is opened.
+func (o *openedMarks) prepare(im *metadata.Image, self model.NodeID) {
 	_ = o.fs.MkdirAll(o.dir)
 	o.forgetUnplaced(im, self)
-	for _, l := range replicas() {
-		if log, _ := l.committed(); log != nil {
-			o.note(l.id)
-		}
-	}
 }
 
 // has reports that this node has had a log of the partition, and has not given it up.
 func (o *openedMarks) has(id model.Partition) bool {
-	if !o.isKept {
-		return false
-	}
 	_, err := o.fs.Stat(o.file(id))
 	return err == nil
 }
 
 // note must follow the opening of the log, which makes its first segment durable.
 func (o *openedMarks) note(id model.Partition) {
-	if !o.isKept {
-		return
-	}
 	if f, err := o.fs.Create(o.file(id)); err == nil {
 		_ = f.Close()
 	}

@@ -170,8 +170,8 @@ func (r *reconciler) reconcile(old, im *metadata.Image) {
 		if err := p.quarantineUnknown(im, self); err != nil && p.cfg.Logger != nil {
 			p.cfg.Logger.Error("log directories not read", "error", err)
 		}
+		p.opened.prepare(im, self)
 	}
-	p.opened.keep(im, self, p.snapshot)
 	partitions := change.Partitions
 	if nodes := reregistered(old, im, change.Nodes); len(nodes) > 0 {
 		partitions = r.withLed(partitions, nodes)

@@ -299,7 +299,6 @@ func (s *session) collectOne(f *follow, left *budget, response *peer.FetchRespon
 		Node: s.from.Node, NodeEpoch: s.from.Epoch, LeaderEpoch: f.position.LeaderEpoch,
 		Offset: f.position.Offset, LastFetchedEpoch: f.position.LastFetchedEpoch, SkipTo: l.skipTo(f),
 		LogStart: f.position.LogStart, KeepsOwnStart: keepsOwnStart, Stored: l.head(),
-		IsStartDoubted: l.doubtsFollower(f),
 	}, now)
 	if isDeleting && !hadDeleted && l.replica.HasDeleted(s.from.Node, deleting) {
 		s.plane.deletions.add(l)
@@ -308,7 +307,7 @@ func (s *session) collectOne(f *follow, left *budget, response *peer.FetchRespon
 		finished = l.advanced(finished)
 	}
 	l.ledger.noteProgress(l.replica, now)
-	if data.Diverging && !data.IsCopiedAnew && l.givesWayTo(s.from.Node, f.position.Offset) {
+	if data.Diverging && l.givesWayTo(s.from.Node, f.position.Offset) {
 		err = errNotLeading(l.id)
 	}
 	log, end := l.log, l.released()

@@ -120,7 +120,7 @@ func (l *local) yield(holder model.NodeID) error {
 	ctx, cancel := context.WithTimeout(p.ctx, proposeTimeout)
 	defer cancel()
 	// As the preferred leader it keeps the lead for an upload of any length. It can mend much without that.
-	if im.Level >= metadata.Level4 && state.Replicas[0] != holder {
+	if state.Replicas[0] != holder {
 		order := slices.Concat([]model.NodeID{holder}, model.WithoutNode(state.Replicas, holder))
 		_, _ = p.control.Propose(ctx, &metadata.Reassign{
 			Actor: "tiered storage", Changes: []metadata.Reassignment{{Partition: l.id, To: order}}, OnlyReorder: true,

@@ -55,7 +55,6 @@ func (l *local) rebuild(f *tierFacts, a tiering.Rebuild) tiering.Outcome {
 func (l *local) source(f *tierFacts, upTo model.Offset) tier.Source {
 	return tier.Source{
 		Log: f.log, Epoch: f.Writer.LeaderEpoch, UpTo: upTo, Pace: l.paceUpload,
-		KeepsEpochs: l.plane.control.Image().Level >= metadata.Level4,
 		Producers: func(at model.Offset) []byte {
 			l.own()
 			defer l.mu.Unlock()

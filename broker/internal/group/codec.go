@@ -58,7 +58,7 @@ func offsetRecord(id ID, at TopicPartition, o Offset) record.Rec {
 		b[tags]++
 		b = append(append(b, 0, byte(len(o.TopicID))), o.TopicID[:]...)
 	}
-	if o.Origin == FromSourceLogged {
+	if o.Origin == FromSource {
 		b[tags]++
 		b = append(b, tagFromSource, 0)
 	}
@@ -185,7 +185,7 @@ func decodeOffset(b []byte) (Offset, error) {
 		if tag == 0 && len(value) == len(o.TopicID) {
 			o.TopicID = model.TopicID(value)
 		} else if tag == tagFromSource {
-			o.Origin = FromSourceLogged
+			o.Origin = FromSource
 		}
 	}
 	return o, c.end("an offset")

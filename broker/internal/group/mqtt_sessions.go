@@ -46,7 +46,7 @@ type mqttSession struct {
 	stamp int64 // of the connection; not in the log either
 }
 
-// ChangeSession begins, prolongs or ends a session. No session begins below format level 4, or when the State is full.
+// ChangeSession begins, prolongs or ends a session. No session begins when the State is full.
 func (s *State) ChangeSession(now time.Time, c SessionChange) (SessionResult, Output) {
 	was, exists := s.sessions[c.Client]
 	isLive, isOwn := exists && now.Before(was.until), was.connection == c.Connection
@@ -56,7 +56,7 @@ func (s *State) ChangeSession(now time.Time, c SessionChange) (SessionResult, Ou
 		result.IsStored = true
 	case c.Lifetime <= 0 && exists:
 		s.endSession(c.Client)
-	case c.Lifetime > 0 && s.writesLevel4() && (exists || len(s.sessions) < sessionsMax):
+	case c.Lifetime > 0 && (exists || len(s.sessions) < sessionsMax):
 		s.sessions[c.Client] = mqttSession{c.Connection, now.Add(c.Lifetime), !result.WasPresent, c.Stamp}
 		s.out.Records = append(s.out.Records, s.SessionSnapshot(now, c.Client)...)
 		result.IsStored = true

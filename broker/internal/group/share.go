@@ -309,7 +309,7 @@ func (s *State) sharedRecord(now time.Time, id ID, at model.Partition, kept *Sha
 		b = append(appendInt64(appendInt64(b, int64(r.First)), int64(r.Last)), byte(r.Fate))
 		b = append(appendInt16(b, r.Deliveries), 0)
 	}
-	if kept.From != 0 && s.writesLevel4() {
+	if kept.From != 0 {
 		b = appendInt64(append(b, 1, 0, 8), kept.From) // one tag: number 0, of 8 bytes
 	} else {
 		b = append(b, 0)

@@ -16,11 +16,8 @@ import (
 // lives is a cluster with one topic, t, which has a new id in each of its lives.
 type lives struct {
 	topics
-	life     byte
-	isLevel4 bool
+	life byte
 }
-
-func (c lives) ReadsLevel4() bool { return c.isLevel4 }
 
 func (c lives) Named(name string) (Topic, bool) {
 	t, ok := c.topics.Named(name)
@@ -68,7 +65,7 @@ func (l *loggedState) failOver(now time.Time, c Cluster, isShortened bool) {
 func TestAShareGroupSkipsNothingAfterItsFirstCall(t *testing.T) {
 	for seed := range uint64(500) {
 		random, now := rand.New(rand.NewPCG(seed, 0)), time.Unix(1000, 0)
-		s, c := &loggedState{State: New(DefaultLimits()), t: t}, lives{isLevel4: true}
+		s, c := &loggedState{State: New(DefaultLimits()), t: t}, lives{}
 		var ends, want []model.Offset
 		hasAsked := false
 		s.SetCluster(now, c)
@@ -119,32 +116,23 @@ func TestAShareGroupSkipsNothingAfterItsFirstCall(t *testing.T) {
 func TestShareGroupsOfLevel3KeepTheirPositions(t *testing.T) {
 	const key, value = "03e8000167010000000000000000000000000000000000000", "000000000000" + "00000003"
 	stored := [][2]string{{key + "0", value + "0000000000000007" + "0100"}, {key + "1", value + "ffffffffffffffff" + "0100"}}
-	for _, isLevel4 := range []bool{false, true} {
-		now, s := time.Unix(1000, 0), &loggedState{t: t}
-		for _, pair := range stored {
-			k, keyErr := hex.DecodeString(pair[0])
-			v, err := hex.DecodeString(pair[1])
-			s.keep(Output{}, keyErr)
-			s.keep(Output{Records: []record.Rec{{Key: k, Value: v}}}, err)
-		}
-		c := lives{topics{"t": 2}, 1, isLevel4}
-		s.failOver(now, c, false)
-		s.keep(s.BeginShares(now, ShareBeginning{"g", model.TopicID{1}, []model.Offset{50, share.NoStart}, 999}))
-		_, out := s.ChangeSession(now, SessionChange{"client", "1", 1, true, time.Hour})
-		s.keep(out, nil)
-		s.failOver(now, c, true)
-		kept := s.groups["g"].modern.shared
-		first, second := kept[model.Partition{Topic: model.TopicID{1}}], kept[model.Partition{Topic: model.TopicID{1}, Index: 1}]
-		if first.Start != 7 || second.Start != share.NoStart || (second.From == 999) != isLevel4 {
-			t.Errorf("level 4: %t; the group is at %+v and %+v", isLevel4, first, second)
-		}
-		for _, r := range s.log {
-			k, _ := decodeKey(r.Key)
-			written := [2]string{hex.EncodeToString(r.Key), hex.EncodeToString(r.Value)}
-			if !isLevel4 && (k.part == topicPart || k.part == sessionPart || k.part == sharedPart && !slices.Contains(stored, written)) {
-				t.Errorf("below level 4 the log got %s", written)
-			}
-		}
+	now, s := time.Unix(1000, 0), &loggedState{t: t}
+	for _, pair := range stored {
+		k, keyErr := hex.DecodeString(pair[0])
+		v, err := hex.DecodeString(pair[1])
+		s.keep(Output{}, keyErr)
+		s.keep(Output{Records: []record.Rec{{Key: k, Value: v}}}, err)
+	}
+	c := lives{topics{"t": 2}, 1}
+	s.failOver(now, c, false)
+	s.keep(s.BeginShares(now, ShareBeginning{"g", model.TopicID{1}, []model.Offset{50, share.NoStart}, 999}))
+	_, out := s.ChangeSession(now, SessionChange{"client", "1", 1, true, time.Hour})
+	s.keep(out, nil)
+	s.failOver(now, c, true)
+	kept := s.groups["g"].modern.shared
+	first, second := kept[model.Partition{Topic: model.TopicID{1}}], kept[model.Partition{Topic: model.TopicID{1}, Index: 1}]
+	if first.Start != 7 || second.Start != share.NoStart || second.From != 999 {
+		t.Errorf("the group is at %+v and %+v", first, second)
 	}
 }
 
@@ -152,7 +140,7 @@ func TestShareGroupsOfLevel3KeepTheirPositions(t *testing.T) {
 func TestASessionIsPresentExactlyUntilItEnds(t *testing.T) {
 	for seed := range uint64(200) {
 		random, now := rand.New(rand.NewPCG(seed, 0)), time.Unix(1000, 0)
-		s, c := &loggedState{State: New(DefaultLimits()), t: t}, lives{isLevel4: true}
+		s, c := &loggedState{State: New(DefaultLimits()), t: t}, lives{}
 		s.SetCluster(now, c)
 		var until time.Time
 		for step := range 20 {

@@ -108,6 +108,7 @@ func TestLeadersKeepWhatShareGroupsKnow(t *testing.T) {
 	}
 	s.SetCluster(now, topics{})
 	s.Expire(now)
+	s.Expire(now.Add(800 * 24 * time.Hour)) // It remembers the names of its topics for a while.
 	if len(s.groups) > 0 || s.bytes != 0 {
 		t.Errorf("%d groups with %d bytes are left of one whose topics are gone", len(s.groups), s.bytes)
 	}

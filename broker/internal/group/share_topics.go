@@ -17,17 +17,6 @@ import (
 // topicKeyVersion is the key version of the records with these names. Like sharedKeyVersion, it is not one of Kafka's.
 const topicKeyVersion int16 = 1001
 
-// Leveled is a Cluster that knows its format level, and thus which records all its nodes can read.
-type Leveled interface {
-	// ReadsLevel4 reports format level 4 or later.
-	ReadsLevel4() bool
-}
-
-func (s *State) writesLevel4() bool {
-	c, ok := s.cluster.(Leveled)
-	return ok && c.ReadsLevel4()
-}
-
 // AwaitTopic records that a share group has asked for a topic that does not exist. It creates the group if necessary.
 func (s *State) AwaitTopic(now time.Time, id ID, name string) (Output, error) {
 	g, err := s.ensureShareGroup(now, id)
@@ -68,7 +57,7 @@ func (s *State) rememberBegun(now time.Time, g *group, c Cluster) {
 
 func (s *State) rememberTopic(now time.Time, g *group, name string) {
 	if _, isKnown := g.modern.topics[name]; !isKnown {
-		if !s.writesLevel4() || !s.hasRoomForPosition() {
+		if !s.hasRoomForPosition() {
 			return
 		}
 		s.write(topicRecord(now, g.id, name))

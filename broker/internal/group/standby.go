@@ -14,8 +14,6 @@ type CarryRequest struct {
 	Offsets []Carried
 	// IsShare chooses CarryShares.
 	IsShare bool `json:"-"`
-	// LogsOrigin is set by the coordinator from format level 4 on.
-	LogsOrigin bool `json:"-"`
 }
 
 // Carried is one position of a CarryRequest.
@@ -41,13 +39,9 @@ func (s *State) Carry(now time.Time, r *CarryRequest) ([]error, Output, error) {
 		}
 		subscribed = g.subscribed()
 	}
-	origin := FromSource
-	if r.LogsOrigin {
-		origin = FromSourceLogged
-	}
 	var commits []Commit
 	for _, c := range r.Offsets {
-		if c.Origin = origin; !subscribed[c.Topic] && s.takesOver(now, r.Group, c) {
+		if c.Origin = FromSource; !subscribed[c.Topic] && s.takesOver(now, r.Group, c) {
 			c.LeaderEpoch = model.NoEpoch // The epochs of the source mean nothing here.
 			if len(c.Metadata) > s.limits.CommitTextMax {
 				c.Metadata = "" // The source allows more. The offset matters most.
@@ -80,14 +74,9 @@ func (s *State) takesOver(now time.Time, id ID, c Carried) bool {
 	case !has || own.Offset < c.Offset.Offset:
 		return true
 	case own.Origin == FromClient:
-		// While the log does not record origins, an offset that equals the source's is assumed to have been copied from
-		// there.
-		return c.Origin == FromSource && own.Offset == c.Offset.Offset && own.LeaderEpoch == model.NoEpoch &&
-			(own.Metadata == c.Metadata || own.Metadata == "")
+		return false
 	case own.Offset > c.Offset.Offset:
 		return c.MayRewind || c.IsFirst
-	case own.Origin != c.Origin:
-		return true
 	}
 	// An offset that stands still at the source is written again before it expires here.
 	return own.Metadata != c.Metadata && len(c.Metadata) <= s.limits.CommitTextMax ||

@@ -81,7 +81,7 @@ func TestCarriedPositionsReplaceOnlyWhatTheyShould(t *testing.T) {
 func TestACarriedPositionNeverTakesBackThatOfAClient(t *testing.T) {
 	now, at := time.Unix(1e9, 0), TopicPartition{Topic: "copy"}
 	for seed := range uint64(200) {
-		random, logsOrigin := rand.New(rand.NewPCG(seed, 0)), seed%2 == 0
+		random := rand.New(rand.NewPCG(seed, 0))
 		s, want, mayGoBack := New(DefaultLimits()), model.Offset(-1), false
 		var log []record.Rec
 		for step := range 30 {
@@ -95,13 +95,13 @@ func TestACarriedPositionNeverTakesBackThatOfAClient(t *testing.T) {
 				_, out, err = s.Commit(now, &CommitRequest{Caller: caller, Offsets: []Commit{{at, own}}})
 				want, mayGoBack = own.Offset, false
 			case 1:
-				s, mayGoBack = New(DefaultLimits()), mayGoBack && logsOrigin
+				s = New(DefaultLimits())
 				for _, r := range log {
 					err = errors.Join(err, s.Replay(r))
 				}
 			default:
 				c := Carried{Commit{at, Offset{Offset: offset}}, random.IntN(3) == 0, random.IntN(3) == 0}
-				_, out, err = s.Carry(now, &CarryRequest{Group: "g", Offsets: []Carried{c}, LogsOrigin: logsOrigin})
+				_, out, err = s.Carry(now, &CarryRequest{Group: "g", Offsets: []Carried{c}})
 				if offset >= want || mayGoBack && (c.MayRewind || c.IsFirst) {
 					want, mayGoBack = offset, true
 				}

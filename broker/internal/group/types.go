@@ -130,11 +130,10 @@ type Offset struct {
 // Origin says who has committed an offset.
 type Origin int8
 
-// The origins. The log has the last one only, from format level 4 on.
+// The origins. An offset that was copied below format level 4 is replayed as FromClient.
 const (
 	FromClient Origin = iota
-	FromSource        // A standby has copied it from its source. A replay turns this into FromClient.
-	FromSourceLogged
+	FromSource        // A standby has copied it from its source.
 )
 
 // Commit is one position to commit.

@@ -102,7 +102,7 @@ func alterConfigs(ctx context.Context, k *call, req *kmsg.AlterConfigsRequest, r
 		at := len(resp.Resources)
 		resp.Resources = append(resp.Resources, out)
 		l.alterResource(ctx, &batch, this, cmd, err, func(_ *metadata.Topic, err error) {
-			resp.Resources[at].ErrorCode, resp.Resources[at].ErrorMessage = configCode(err), messageOf(err)
+			resp.Resources[at].ErrorCode, resp.Resources[at].ErrorMessage = codeOf(err), messageOf(err)
 		})
 	}
 	ctx, cancel := l.adminContext(ctx, 0)
@@ -156,13 +156,4 @@ func (l *listener) alterResource(
 		return
 	}
 	answer(nil, err)
-}
-
-// configCode is codeOf for a request with settings. At UNSUPPORTED_VERSION Kafka's tools would say that the API is
-// missing, and drop the message that says what to do.
-func configCode(err error) int16 {
-	if refusal.Is(err, refusal.LevelTooLow) {
-		return kerr.InvalidConfig.Code
-	}
-	return codeOf(err)
 }

@@ -72,25 +72,21 @@ func checkIntendedNode(v dataapi.View, req *kmsg.ApiVersionsRequest) *kerr.Error
 var features = []struct {
 	name  string
 	level int16
-	needs metadata.Level // the format level from which it is offered
 }{
-	{"eligible.leader.replicas.version", 1, metadata.Level2}, // replicas that left the ISR may lead (KIP-966)
-	{"group.version", 1, metadata.Level2},                    // the consumer protocol (KIP-848)
-	{"metadata.version", 33, metadata.Level2},                // tools take it for the release of Kafka: 4.4
-	{"share.version", 2, metadata.Level2},                    // share groups with dead letters
-	{"streams.version", 1, metadata.Level3},                  // the streams protocol (KIP-1071)
-	{"transaction.version", 2, metadata.Level2},              // a new producer epoch after each transaction (KIP-890)
+	{"eligible.leader.replicas.version", 1}, // replicas that left the ISR may lead (KIP-966)
+	{"group.version", 1},                    // the consumer protocol (KIP-848)
+	{"metadata.version", 33},                // tools take it for the release of Kafka: 4.4
+	{"share.version", 2},                    // share groups with dead letters
+	{"streams.version", 1},                  // the streams protocol (KIP-1071)
+	{"transaction.version", 2},              // a new producer epoch after each transaction (KIP-890)
 }
 
 func addFeatures(resp *kmsg.ApiVersionsResponse, im *metadata.Image) {
-	if im.Level < metadata.Level2 {
+	if !im.IsServed() {
 		return
 	}
 	resp.FinalizedFeaturesEpoch = int64(im.Revision)
 	for _, f := range features {
-		if im.Level < f.needs {
-			continue
-		}
 		supported := kmsg.NewApiVersionsResponseSupportedFeature()
 		supported.Name, supported.MinVersion, supported.MaxVersion = f.name, 1, f.level // 0 is an error to clients before version 4
 		resp.SupportedFeatures = append(resp.SupportedFeatures, supported)

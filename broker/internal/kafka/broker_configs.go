@@ -114,10 +114,7 @@ func (l *listener) alterBrokers(ctx context.Context, name string, change *metada
 		Node: model.NodeID(id), Set: change.Set, Delete: change.Delete, Lists: change.Lists, Replace: change.Replace,
 		ValidateOnly: change.ValidateOnly,
 	}
-	isNeeded, err := cmd.NeedsController(im)
-	if isNeeded {
-		_, err = l.backend.Propose(ctx, cmd)
-	}
+	_, err = l.backend.Propose(ctx, cmd)
 	if r := refusal.As(err); r != nil && r.Reason == refusal.InvalidConfig && r.Subject != metadata.KeyMinISR {
 		return refusal.New(refusal.InvalidArgument, r.Subject, r.Message, r.Advice) // Kafka's code for a broker
 	}

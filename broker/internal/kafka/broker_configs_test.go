@@ -120,19 +120,6 @@ func TestSettingsOfBrokersGovernTopics(t *testing.T) {
 	}
 }
 
-// kafka-reassign-partitions clears throttles with --verify and --cancel, also where none can be set.
-func TestThrottlesAreClearedBelowLevel3(t *testing.T) {
-	f, addrs := startCluster(t, 1, Config{})
-	f.setLevel(metadata.Level2)
-	c := dial(t, addrs[0])
-	if err := c.change(ofBroker, "1", metadata.BrokerLeaderRate, metadata.BrokerFollowerRate); err != nil {
-		t.Error(err)
-	}
-	if err := c.change(ofBroker, "1", metadata.BrokerLeaderRate+"=1"); err != kerr.InvalidConfig {
-		t.Errorf("a throttle was answered %v", err)
-	}
-}
-
 func TestClientThatMeantAnotherNodeStartsAnew(t *testing.T) {
 	f, addrs := startCluster(t, 2, Config{})
 	own := string(f.image().Cluster)

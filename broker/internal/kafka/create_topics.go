@@ -61,7 +61,7 @@ func (l *listener) createTopic(
 			describeCreated(l.backend.View(), out, created)
 			return
 		}
-		out.ErrorCode, out.ErrorMessage = configCode(err), messageOf(err)
+		out.ErrorCode, out.ErrorMessage = codeOf(err), messageOf(err)
 		hasBadReplicas := refusal.Is(err, refusal.InvalidReplicas) || refusal.Is(err, refusal.NodeNotFound)
 		if len(t.ReplicaAssignment) > 0 && (err == errAssignment || hasBadReplicas) {
 			out.ErrorCode = kerr.InvalidReplicaAssignment.Code

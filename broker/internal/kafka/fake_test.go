@@ -109,15 +109,6 @@ func (f *fakeCluster) must(t testing.TB, cmd metadata.Command) any {
 	return r
 }
 
-// setLevel replaces the image by one of another format level. Listeners read the present one without a lock.
-func (f *fakeCluster) setLevel(level metadata.Level) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	im := *f.im
-	im.Level = level
-	f.im = &im
-}
-
 // topic creates a topic with one replica, or more when nodes are given.
 func (f *fakeCluster) topic(t testing.TB, name string, partitions int, nodes ...model.NodeID) *metadata.Topic {
 	t.Helper()

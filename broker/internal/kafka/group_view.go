@@ -50,9 +50,6 @@ func (v GroupView) HidesTopics() bool { return v.newest().Access.Enabled }
 // IsDeleted implements group.Deletions.
 func (v GroupView) IsDeleted(id model.TopicID) bool { return v.newest().Topics.Get(id) == nil }
 
-// ReadsLevel4 implements group.Leveled.
-func (v GroupView) ReadsLevel4() bool { return v.newest().Level >= metadata.Level4 }
-
 // IsBeingRestored implements group.Restores.
 func (v GroupView) IsBeingRestored(id model.TopicID) bool {
 	t := v.newest().Topics.Get(id)

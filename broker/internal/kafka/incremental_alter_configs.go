@@ -49,7 +49,7 @@ func incrementalAlterConfigs(
 		at := len(resp.Resources)
 		resp.Resources = append(resp.Resources, out)
 		l.alterResource(ctx, &batch, this, cmd, err, func(_ *metadata.Topic, err error) {
-			resp.Resources[at].ErrorCode, resp.Resources[at].ErrorMessage = configCode(err), messageOf(err)
+			resp.Resources[at].ErrorCode, resp.Resources[at].ErrorMessage = codeOf(err), messageOf(err)
 		})
 	}
 	ctx, cancel := l.adminContext(ctx, 0)

@@ -26,11 +26,7 @@ const descriptionNotStored = 1
 func streamsGroupDescribe(_ context.Context, k *call, req *kmsg.StreamsGroupDescribeRequest,
 	resp *kmsg.StreamsGroupDescribeResponse) {
 	for _, id := range req.Groups {
-		var d group.StreamsDescription
-		err := needsStreams(k.view.Image)
-		if err == nil {
-			d, err = k.connection.backend.DescribeStreamsGroup(group.ID(id))
-		}
+		d, err := k.connection.backend.DescribeStreamsGroup(group.ID(id))
 		if err == nil && k.connection.guard.refusesGroupOf(kmsg.StreamsGroupDescribe, d.Topology.Topics()) {
 			err = kerr.TopicAuthorizationFailed
 		}

@@ -76,9 +76,6 @@ func streamsGroupHeartbeat(ctx context.Context, k *call, req *kmsg.StreamsGroupH
 // askStreams waits for the coordinator's response. A client retries only after the errors of coordinators.
 func (k *call) askStreams(ctx context.Context, req *kmsg.StreamsGroupHeartbeatRequest) (
 	none group.StreamsHeartbeatResponse, _ error) {
-	if err := needsStreams(k.view.Image); err != nil {
-		return none, err
-	}
 	if err := checkStreamsHeartbeat(req); err != nil {
 		return none, err
 	}

@@ -16,11 +16,6 @@ type StreamsGroups interface {
 	DescribeStreamsGroup(id group.ID) (group.StreamsDescription, error)
 }
 
-// needsStreams refuses streams groups while a node may run that could not replay their records.
-func needsStreams(im *metadata.Image) error {
-	return im.Needs(metadata.Level3, "streams groups (group.protocol=streams)")
-}
-
 // unlistedStreamsKeys are the group settings that Kafka takes, but describes only where they are set.
 var unlistedStreamsKeys = []string{
 	metadata.KeyStreamsRecoveryLag, metadata.KeyStreamsTaskOffsets,

@@ -5,7 +5,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/ister-mq/ister/broker/internal/access"
@@ -71,22 +70,6 @@ func TestInternalTopicsAreCreatedWithTheRightsOfTheMember(t *testing.T) {
 	_, details = ask(streamsJoin("other", "in", kmsg.TopicInfo{Topic: "wide", ReplicationFactor: 5}))
 	if !strings.Contains(details, "wide cannot be created") {
 		t.Errorf("with more replicas than brokers, the status is %q", details)
-	}
-}
-
-func TestStreamsGroupsAreOfferedFromLevel3(t *testing.T) {
-	for _, level := range []metadata.Level{metadata.Level2, metadata.Level3} {
-		f, addrs := startCluster(t, 1, Config{})
-		f.setLevel(level)
-		c := dial(t, addrs[0])
-		versions := c.request(&kmsg.ApiVersionsRequest{ClientSoftwareName: "a", ClientSoftwareVersion: "1"}, 4)
-		isOffered := slices.ContainsFunc(versions.(*kmsg.ApiVersionsResponse).FinalizedFeatures,
-			func(f kmsg.ApiVersionsResponseFinalizedFeature) bool { return f.Name == "streams.version" })
-		resp := c.request(streamsJoin("app", "in"), 1).(*kmsg.StreamsGroupHeartbeatResponse)
-		isRefused := resp.ErrorCode == kerr.UnsupportedVersion.Code && strings.Contains(*resp.ErrorMessage, "level 3")
-		if isOffered != (level == metadata.Level3) || isOffered != (resp.ErrorCode == 0) || isOffered == isRefused {
-			t.Errorf("level %d: offered %v, and a join gets code %d", level, isOffered, resp.ErrorCode)
-		}
 	}
 }
 

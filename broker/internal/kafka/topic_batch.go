@@ -30,13 +30,9 @@ func (b *topicBatch) add(change metadata.TopicChange, answer topicAnswer) {
 
 // commit carries out the queued changes, and leaves the batch empty.
 func (b *topicBatch) commit(ctx context.Context, data Data) {
-	countMax := metadata.TopicChangesMax
-	if data.View().Image.Level < metadata.Level6 {
-		countMax = 1
-	}
-	count := countMax
+	count := metadata.TopicChangesMax
 	for len(b.changes) > 0 {
-		count = min(count, countMax, len(b.changes))
+		count = min(count, metadata.TopicChangesMax, len(b.changes))
 		created, err := proposeChanges(ctx, data, b.changes[:count])
 		switch {
 		case err == nil:

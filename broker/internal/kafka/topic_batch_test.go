@@ -19,9 +19,8 @@ type countingNode struct {
 	losesAnswers bool
 }
 
-func newCountingNode(t *testing.T, level metadata.Level) *countingNode {
+func newCountingNode(t *testing.T) *countingNode {
 	cluster, _ := startCluster(t, 3, Config{})
-	cluster.setLevel(level)
 	return &countingNode{fakeNode: &fakeNode{fakeCluster: cluster, id: 1}}
 }
 
@@ -34,14 +33,16 @@ func (n *countingNode) Propose(ctx context.Context, cmd metadata.Command) (any, 
 	return result, err
 }
 
-// outcomes commits the changes as one request, and describes each answer and then each topic.
-func (n *countingNode) outcomes(t *testing.T, changes []metadata.TopicChange) []string {
+// outcomes commits the changes in requests of a size, and describes each answer and then each topic.
+func (n *countingNode) outcomes(t *testing.T, changes []metadata.TopicChange, size int) []string {
 	out := make([]string, len(changes))
 	var batch topicBatch
 	for i, change := range changes {
 		batch.add(change, func(created *metadata.Topic, err error) { out[i] += fmt.Sprint(created != nil, err) })
+		if (i+1)%size == 0 {
+			batch.commit(t.Context(), n)
+		}
 	}
-	batch.commit(t.Context(), n)
 	for _, topic := range n.View().Image.SortedTopics() {
 		for _, p := range topic.Partitions {
 			out = append(out, fmt.Sprint(topic.Name, topic.Config, p.Replicas, p.Leader, p.PartitionEpoch))
@@ -58,7 +59,7 @@ func creations(count, partitions int) (changes []metadata.TopicChange) {
 	return changes
 }
 
-// A cluster below level 6 takes the changes one by one, and so is the reference.
+// The reference is a request for each change.
 func TestSharedCommitsChangeNoOutcome(t *testing.T) {
 	for seed := range uint64(20) {
 		draw := rand.New(rand.NewPCG(seed, 0))
@@ -75,23 +76,17 @@ func TestSharedCommitsChangeNoOutcome(t *testing.T) {
 				{Delete: &metadata.DeleteTopic{Name: name}},
 			}[draw.IntN(5)])
 		}
-		older := newCountingNode(t, metadata.Level5)
-		want := older.outcomes(t, changes)
-		if got := newCountingNode(t, metadata.Level6).outcomes(t, changes); !slices.Equal(got, want) {
+		want := newCountingNode(t).outcomes(t, changes, 1)
+		if got := newCountingNode(t).outcomes(t, changes, len(changes)); !slices.Equal(got, want) {
 			t.Fatalf("seed %d: got\n%q\nexpected\n%q", seed, got, want)
-		}
-		for _, cmd := range older.proposed {
-			if _, isNew := cmd.(*metadata.ChangeTopics); isNew {
-				t.Fatal("a controller of level 5 got a command that it may not know")
-			}
 		}
 	}
 }
 
 func TestTopicsShareACommitUnlessTheyAreLarge(t *testing.T) {
 	for _, c := range []struct{ topics, partitions, commits int }{{100, 1, 1}, {3, metadata.TopicPartitionsMax, 3}} {
-		n := newCountingNode(t, metadata.Level6)
-		n.outcomes(t, creations(c.topics, c.partitions))
+		n := newCountingNode(t)
+		n.outcomes(t, creations(c.topics, c.partitions), c.topics)
 		if got := n.View().Image.Topics.Len(); got != c.topics || len(n.proposed) != c.commits {
 			t.Errorf("%+v: got %d topics by %d commits", c, got, len(n.proposed))
 		}
@@ -99,7 +94,7 @@ func TestTopicsShareACommitUnlessTheyAreLarge(t *testing.T) {
 }
 
 func TestLostAnswerLeavesEveryTopicOfTheCommitInDoubt(t *testing.T) {
-	n := newCountingNode(t, metadata.Level6)
+	n := newCountingNode(t)
 	n.losesAnswers = true
 	var batch topicBatch
 	inDoubt := 0

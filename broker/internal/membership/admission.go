@@ -51,8 +51,7 @@ func (l *list) replace(e Evidence, old model.NodeID, candidate NodeInfo) error {
 		return err
 	}
 	id := added.Result.(*metadata.NodeResult).ID
-	// The level says only whether the controller can remember a replacement, not whether the replacement is safe.
-	e.Image = suppose(e.Image, append(added.Records, &metadata.LevelRaised{Level: metadata.LevelNewest})...)
+	e.Image = suppose(e.Image, added.Records...)
 	steps := []metadata.Command{&metadata.ReplaceNode{Old: old, New: id}, &metadata.Serve{Nodes: []model.NodeID{id}}}
 	for _, step := range steps {
 		if _, err := metadata.Decide(e.Image, step, metadata.Env{}); err != nil {

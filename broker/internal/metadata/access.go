@@ -21,13 +21,13 @@ func init() {
 	registerCommand(&CreateToken{}, "create_token", Everywhere)
 	registerCommand(&RevokeToken{}, "revoke_token", Everywhere)
 	registerCommand(&ChangeQuotas{}, "change_quotas")
-	registerRecord(&AccessSwitched{}, "access_switched", Level2)
-	registerRecord(&RulesChanged{}, "rules_changed", Level2)
-	registerRecord(&UserChanged{}, "user_changed", Level2)
-	registerRecord(&UserRemoved{}, "user_removed", Level2)
-	registerRecord(&TokenChanged{}, "token_changed", Level2)
-	registerRecord(&TokenRemoved{}, "token_removed", Level2)
-	registerRecord(&QuotaChanged{}, "quota_changed", Level2)
+	registerRecord(&AccessSwitched{}, "access_switched")
+	registerRecord(&RulesChanged{}, "rules_changed")
+	registerRecord(&UserChanged{}, "user_changed")
+	registerRecord(&UserRemoved{}, "user_removed")
+	registerRecord(&TokenChanged{}, "token_changed")
+	registerRecord(&TokenRemoved{}, "token_removed")
+	registerRecord(&QuotaChanged{}, "quota_changed")
 }
 
 // SwitchAccess has the rules count, or not any more. It is refused unless By, who asks and has logged in,
@@ -269,11 +269,6 @@ func (im *Image) changeRules(c *ChangeRules) ([]Record, error) {
 		if err := access.CheckRule(r); err != nil {
 			return nil, err
 		}
-		if !r.HasPlainHost() { // An older build could not read the record, and so would not deny.
-			if err := im.Needs(Level3, "an ACL whose host is a range, or an address not in its shortest form"); err != nil {
-				return nil, err
-			}
-		}
 		if !im.Access.Has(r) {
 			change.Add = append(change.Add, r)
 		}
@@ -299,7 +294,7 @@ func checkUserName(name string) error {
 }
 
 // checkColon lets a user have a colon in its name, as a Kubernetes service account has, only to hold roles.
-func (im *Image) checkColon(c *ChangeUser) error {
+func checkColon(c *ChangeUser) error {
 	if !strings.Contains(c.Name, ":") {
 		return nil
 	}
@@ -308,7 +303,7 @@ func (im *Image) checkColon(c *ChangeUser) error {
 			fmt.Sprintf("no user with a password can have the name %q", c.Name),
 			"choose a name without a colon, or add --no-password for a user of an OIDC issuer")
 	}
-	return im.Needs(Level5, "a user with a colon in its name")
+	return nil
 }
 
 func userNotFound(name string) error {
@@ -328,7 +323,7 @@ func (im *Image) changeUser(c *ChangeUser, now time.Time) ([]Record, error) {
 	case old != nil:
 		changed = *old
 	}
-	if err := cmp.Or(checkUserName(c.Name), im.checkColon(c)); err != nil {
+	if err := cmp.Or(checkUserName(c.Name), checkColon(c)); err != nil {
 		return nil, err
 	}
 	changed.Scram = maps.Clone(changed.Scram)
@@ -348,11 +343,6 @@ func (im *Image) changeUser(c *ChangeUser, now time.Time) ([]Record, error) {
 	for _, m := range sortedMechanisms(c.Set) {
 		if err := c.Set[m].Check(m); err != nil {
 			return nil, err
-		}
-		if c.Set[m].HasShortSalt() {
-			if err := im.Needs(Level4, "a SCRAM salt of fewer than 8 bytes"); err != nil {
-				return nil, err
-			}
 		}
 		changed.Scram[m] = c.Set[m]
 	}

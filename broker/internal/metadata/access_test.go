@@ -162,33 +162,11 @@ func TestOneUserDoesNotFillTheTableOfTokens(t *testing.T) {
 	}
 }
 
-// A build of level 2 cannot read such a rule.
-func TestHostRangesWaitForLevel3(t *testing.T) {
-	node := NewNode{ID: 1, Levels: Supported}
-	for host, needs := range map[string]Level{"*": Level2, "::1": Level2, "10.0.0.0/8": Level3, "0:0:0:0:0:0:0:1": Level3} {
-		change := &ChangeRules{Add: []access.Rule{{
-			Principal: access.User("anna"), Host: host, Resource: access.ClusterResource,
-			Pattern: access.Literal, Action: access.All, Effect: access.Deny,
-		}}}
-		for _, level := range []Level{Level2, Level3} {
-			_, err := Decide(formed(t, level, node), change, Env{})
-			if level >= needs && err != nil || level < needs && !refusal.Is(err, refusal.LevelTooLow) {
-				t.Errorf("%s at level %d: %v", host, level, err)
-			}
-		}
-	}
-}
-
 // The subject of a Kubernetes service account can hold a role, but no password.
 func TestUserWithAColonHasNoPassword(t *testing.T) {
 	const name = "oidc/system:serviceaccount:shop:billing"
-	image, propose := accessImage(t)
+	_, propose := accessImage(t)
 	grant := &ChangeUser{Name: name, Grant: []string{access.ReaderRole}}
-	older := *image()
-	older.Level = Level4
-	if _, err := older.changeUser(grant, time.Time{}); err == nil {
-		t.Error("a cluster that can go back to an older release took the name")
-	}
 	if err := propose(grant); err != nil {
 		t.Fatal(err)
 	}

@@ -9,7 +9,7 @@ import (
 
 func init() {
 	registerCommand(&SetBalancing{}, "set_balancing", Repeatable)
-	registerRecord(&BalancingChanged{}, "balancing_changed", Level2)
+	registerRecord(&BalancingChanged{}, "balancing_changed")
 }
 
 // Balancing says when the controller evens out the brokers by itself.
@@ -23,9 +23,6 @@ type Balancing struct {
 	// any hour, but not with BalancingOff.
 	RebuildAfter time.Duration `json:"rebuild_after,omitempty"`
 }
-
-// RebuildFeature names RebuildAfter in a refusal for the format level.
-const RebuildFeature = "rebuilding the replicas of a broker that is down"
 
 // BalancingMode says what the controller begins a rebalance for.
 type BalancingMode string

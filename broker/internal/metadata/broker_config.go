@@ -15,7 +15,7 @@ import (
 func init() {
 	registerCommand(&ConfigureBrokers{}, "configure_brokers", Repeatable)
 	registerResult(&BrokerConfigResult{}, "broker_config")
-	registerRecord(&BrokersConfigured{}, "brokers_configured", Level3)
+	registerRecord(&BrokersConfigured{}, "brokers_configured")
 }
 
 // ConfigureBrokers changes the settings of one broker, or the cluster's defaults for all of them. Set, Delete, Lists
@@ -36,16 +36,6 @@ type BrokerConfigResult struct {
 	Config map[string]string `json:"config,omitempty"`
 }
 
-// NeedsController reports false below Level3, with the command's answer: the controller may run a build that does not
-// know the command. Nothing is set then, so deleting succeeds, and nothing else does.
-func (c *ConfigureBrokers) NeedsController(im *Image) (bool, error) {
-	if im.Level >= Level3 {
-		return true, nil
-	}
-	_, err := Decide(im, c, Env{})
-	return false, err
-}
-
 func (c *ConfigureBrokers) decide(im *Image, _ Env) (Decision, error) {
 	if c.Node != model.NoNode && im.Nodes[c.Node] == nil {
 		return Decision{}, nodeNotFound(c.Node)
@@ -57,15 +47,6 @@ func (c *ConfigureBrokers) decide(im *Image, _ Env) (Decision, error) {
 	d := Decision{Result: &BrokerConfigResult{Config: config}}
 	if maps.Equal(config, im.BrokerConfig[c.Node]) {
 		return d, nil
-	}
-	if err := im.Needs(Level3, "changing the settings of brokers"); err != nil {
-		return Decision{}, err
-	}
-	for _, name := range sortedKeys(config) {
-		k, _ := LookupBrokerKey(name)
-		if err := im.Needs(k.Since, name); err != nil {
-			return Decision{}, err
-		}
 	}
 	if config[BrokerRemoteStorage] == "true" && !im.BrokerBool(model.NoNode, BrokerRemoteStorage, false) {
 		if err := im.judgeStore(BrokerRemoteStorage); err != nil {

@@ -192,43 +192,6 @@ func TestSettingsOfBrokersAreReadInTheirUnits(t *testing.T) {
 	}
 }
 
-// A controller of level 3 would refuse every change of settings beside one that it does not know.
-func TestLimitOfGroupStateWaitsForLevel4(t *testing.T) {
-	s := threeBrokers(t)
-	for level, isRefused := range map[Level]bool{Level3: true, Level4: false} {
-		s.image.Level = level
-		_, err := Decide(s.image, &ConfigureBrokers{Set: settingsOf(BrokerGroupStateBytesMax + "=67108864")}, s.env())
-		if refusal.Is(err, refusal.LevelTooLow) != isRefused || (err != nil) != isRefused {
-			t.Errorf("at level %d: %v", level, err)
-		}
-	}
-}
-
-// Builds of level 2 fail on a snapshot with a value that they do not take.
-func TestNewSettingsWaitForLevel3(t *testing.T) {
-	s := threeBrokers(t, "create orders")
-	s.image.Level = Level2
-	orders := s.topicNamed("orders").ID
-	commands := []Command{&ConfigureBrokers{Set: settingsOf("num.partitions=2"), ValidateOnly: true}}
-	for _, setting := range []string{
-		"cleanup.policy=", "retention.bytes=-2", "min.insync.replicas=33", "local.retention.ms=5",
-		"remote.copy.lag.ms=0", "max.decompressed.message.bytes=9",
-	} {
-		name := model.TopicName{Namespace: model.DefaultNamespace, Topic: "new"}
-		commands = append(commands, &AlterTopic{ID: orders, Set: settingsOf(setting)},
-			&AlterTopic{ID: orders, Set: settingsOf(setting), ValidateOnly: true},
-			&CreateTopic{Name: name, Config: settingsOf(setting), ValidateOnly: true})
-	}
-	for _, cmd := range commands {
-		if _, err := Decide(s.image, cmd, s.env()); !refusal.Is(err, refusal.LevelTooLow) {
-			t.Errorf("%+v: %v", cmd, err)
-		}
-	}
-	if _, err := Decide(s.image, &ConfigureBrokers{Node: 1, Delete: []string{BrokerLeaderRate}}, s.env()); err != nil {
-		t.Errorf("clearing a throttle that is not set: %v", err)
-	}
-}
-
 func TestEverySpellingThatKafkaTakesIsTaken(t *testing.T) {
 	for _, c := range [][3]string{
 		{KeyRetentionMs, " +0900\t", "900"}, {KeyRetentionMs, "١٢", "12"}, {KeyRetentionBytes, "-77", "-77"},

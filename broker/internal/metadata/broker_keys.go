@@ -98,7 +98,6 @@ func brokerFact(name string, kind ConfigType, doc string) BrokerKey {
 
 func (k BrokerKey) flag(name string) BrokerKey  { k.Flag = name; return k }
 func (k BrokerKey) atMost(most int64) BrokerKey { k.Max = most; return k }
-func (k BrokerKey) since(l Level) BrokerKey     { k.Since = l; return k }
 func (k BrokerKey) inUnit(ms int64) BrokerKey   { k.unitMs = ms; return k }
 func (k BrokerKey) of(topicKey string) BrokerKey {
 	k.Topic, k.HasNoDefault = topicKey, k.Default == ""
@@ -152,7 +151,7 @@ var ownBrokerKeys = []BrokerKey{
 	brokerInt(BrokerMembersMax, "10000", 1, "Members that a group of any kind may have.").flag("group-members-max"),
 	brokerInt(BrokerGroupStateBytesMax, "33554432", 1<<20,
 		"Bytes of offsets, or of members, in one partition of __consumer_offsets beyond which it takes no new group. "+
-			"Kafka has no such limit. Needs format level 4.").since(Level4),
+			"Kafka has no such limit."),
 	brokerInt(BrokerOffsetsRetention, "10080", 1,
 		"Minutes that committed offsets outlive the last member of their group.").
 		inUnit(minuteMs).flag("offsets-retention"),
@@ -164,19 +163,19 @@ var ownBrokerKeys = []BrokerKey{
 		"Milliseconds after which an idle transactional id is forgotten."),
 	brokerInt(BrokerProducerExpiry, "604800000", 1,
 		"Milliseconds after which a partition forgets an idle producer that has no open transaction. Keep it above the "+
-			"producers' delivery.timeout.ms, or a late retry is written twice. Needs format level 5.").since(Level5),
+			"producers' delivery.timeout.ms, or a late retry is written twice."),
 	brokerInt(BrokerProducerExpiryCheck, strconv.FormatInt(DefaultProducerExpiryCheck.Milliseconds(), 10), 1,
 		"Milliseconds between two looks for such producers in partitions that nobody writes to; counts as at least "+
-			"a second. Needs format level 5.").since(Level5),
+			"a second."),
 	brokerInt(BrokerProducerEntriesMax, strconv.Itoa(DefaultProducerEntriesMax), 1,
 		"Entries of producer state on a broker: one of about 300 bytes for each producer id in each replica. Near it, "+
 			"producers that have been idle for 5 minutes are forgotten; at it, new producers get a retriable error. "+
-			"Kafka has no such limit. Needs format level 5.").since(Level5),
+			"Kafka has no such limit."),
 
 	brokerInt(BrokerReplicaLagMax, "2000", 500,
 		"Milliseconds that a follower may be behind before its leader takes it out of the ISR; five times as many if "+
 			"min ISR needs it. Writes wait that long for a follower that hangs. A needed follower that keeps copying gets "+
-			"15 times as many. Needs format level 5.").since(Level5),
+			"15 times as many."),
 
 	brokerInt("background.threads", "10", 1, noThreads),
 	brokerInt("log.cleaner.threads", "1", 0, "No effect: a broker compacts one log at a time."),

@@ -11,7 +11,7 @@ import (
 
 func init() {
 	registerCommand(&FormCluster{}, "form_cluster", ControllerOnly)
-	registerRecord(&ClusterFormed{}, "cluster_formed", Level1)
+	registerRecord(&ClusterFormed{}, "cluster_formed")
 }
 
 // FormCluster writes the first image: the cluster id and the nodes that form
@@ -49,9 +49,6 @@ func (c *FormCluster) decide(im *Image, env Env) (Decision, error) {
 		d.Records = append(d.Records, &TokenChanged{Token: access.BootstrapToken(env.Now)})
 	}
 	d.Records = append(d.Records, &NamespaceCreated{Namespace: &Namespace{Name: model.DefaultNamespace, CreatedAt: env.Now}})
-	if level < Level2 {
-		return d, nil // the wanted number of voters can be set when it is raised
-	}
 	return im.handVoters(d, c.Voters), nil
 }
 

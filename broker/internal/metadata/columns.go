@@ -11,7 +11,7 @@ import (
 )
 
 func init() {
-	registerRecord(&partitionsChanged{}, "partitions_changed", Level1)
+	registerRecord(&partitionsChanged{}, "partitions_changed")
 }
 
 // columnsFrom is how many partitions of one topic are written as columns rather than

@@ -54,9 +54,6 @@ func Decide(im *Image, cmd Command, env Env) (Decision, error) {
 		return Decision{}, refusal.New(refusal.NodeNotReady, "", "the cluster is not formed yet", "wait until every seed is up")
 	}
 	d, err := cmd.decide(im, env)
-	if err == nil {
-		err = im.checkLevel(d.Records)
-	}
 	if err != nil {
 		return Decision{}, err
 	}

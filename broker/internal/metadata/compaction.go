@@ -14,7 +14,7 @@ func init() {
 	registerCommand(&ReleaseCompaction{}, "release_compaction", Repeatable)
 	registerCommand(&BeginCompaction{}, "begin_compaction", Repeatable)
 	registerResult(&HoldResult{}, "hold")
-	registerRecord(&CompactionHeld{}, "compaction_held", Level2)
+	registerRecord(&CompactionHeld{}, "compaction_held")
 }
 
 const (

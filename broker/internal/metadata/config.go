@@ -43,8 +43,6 @@ type ConfigKey struct {
 	Doc string
 	// Broker names the settings of brokers that give a topic setting its default, the one that counts first.
 	Broker []string
-	// Since is the format level that this setting needs, whether of a topic, a group or a broker; 0 for any.
-	Since Level
 	// IsHidden keeps a setting out of descriptions while it is not set.
 	IsHidden bool
 }

@@ -113,7 +113,7 @@ func (c *ReportCopies) decide(im *Image, env Env) (Decision, error) {
 // The new leader epoch makes the coordinator load the log again, and retire its producer ids.
 func (im *Image) noteRestoredTransactions(p *Partition) {
 	isTransactionLog := im.Topics.Get(p.ID.Topic).Name == model.TransactionsTopic
-	if isTransactionLog && im.Level >= Level4 && !slices.ContainsFunc(p.Replicas, p.Whole) {
+	if isTransactionLog && !slices.ContainsFunc(p.Replicas, p.Whole) {
 		p.LeaderEpoch++
 		p.LossEpoch = p.LeaderEpoch
 	}

@@ -12,7 +12,7 @@
 // operations by itself (operation), or know who is alive: fencing is a command.
 //
 // A command, or a small family of them, is one file. It holds the command with its decide, its result, and its
-// records with their apply, and registers their names, traits and levels in its init.
+// records with their apply, and registers their names and traits in its init.
 //
 // The machinery: image.go (the state), lookup.go (reading), command.go (Decide), apply.go (replay), registry.go,
 // change.go (what differs between two images), codec.go and columns.go (bytes), digest.go (a checksum of the state),

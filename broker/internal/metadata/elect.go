@@ -398,8 +398,6 @@ func (im *Image) recovered(p *Partition, leader model.NodeID) *Partition {
 	np := im.elected(p, leader)
 	np.ISR, np.Eligible = []model.NodeID{leader}, nil
 	np.Impaired = slices.DeleteFunc(slices.Clone(p.Impaired), func(i Impairment) bool { return i.Node == leader })
-	if im.Level >= Level4 {
-		np.LossEpoch = np.LeaderEpoch
-	}
+	np.LossEpoch = np.LeaderEpoch
 	return im.tidy(np)
 }

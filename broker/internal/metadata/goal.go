@@ -162,7 +162,7 @@ func (c *PursueGoal) decide(im *Image, _ Env) (Decision, error) {
 		}
 	case n.Goal == GoalShare:
 		changed.Goal = ""
-		changed.IsOwedShare = c.IsShareOwed && im.Level >= Level7
+		changed.IsOwedShare = c.IsShareOwed
 	case n.Goal == "" && n.IsOwedShare && n.State == NodeActive:
 		changed.Goal = GoalShare
 	default:

@@ -20,7 +20,7 @@ func init() {
 	registerCommand(&ConfigureGroup{}, "configure_group", Everywhere)
 	brokerBounds = append(brokerBounds, groupBoundPairs()...)
 	registerResult(&GroupResult{}, "group")
-	registerRecord(&GroupConfigured{}, "group_configured", Level2)
+	registerRecord(&GroupConfigured{}, "group_configured")
 }
 
 // ConfigureGroup changes the settings of a consumer or share group, which need not exist yet. Set,
@@ -131,13 +131,6 @@ const sessionDoc = "Unless the heartbeat interval is shorter than this, a third 
 
 const offloadDoc = "Has no effect: it chooses one of Kafka's thread pools, and the assignment is the same with either."
 
-// level2GroupKeys are the settings that builds of format level 2 know. Such a controller refuses every change to a
-// group that has another one.
-var level2GroupKeys = []string{
-	KeyConsumerSession, KeyConsumerHeartbeat, KeyShareSession, KeyShareHeartbeat, KeyShareLock, KeyShareDeliveries,
-	KeyShareLocksMax, KeyShareReset, KeyShareIsolation, KeyShareRenew, KeyDeadLetterTopic, KeyDeadLetterCopy,
-}
-
 // sessionKeys pairs each session timeout with the heartbeat interval that has to be shorter.
 var sessionKeys = []struct{ session, heartbeat string }{
 	{KeyConsumerSession, KeyConsumerHeartbeat},
@@ -171,10 +164,6 @@ func DeadLetterConfig(recordBytesMax int) map[string]string {
 // isoDuration matches what java.time.Duration parses: the sign, days, hours, minutes and seconds.
 var isoDuration = regexp.MustCompile(
 	`^by_duration:(?i)([-+]?)P(?:([-+]?\d+)D)?(?:T(?:([-+]?\d+)H)?(?:([-+]?\d+)M)?(?:([-+]?\d+(?:[.,]\d{0,9})?)S)?)?$`)
-
-// level2Duration matches the durations that builds of format level 2 read. They would take another one for latest.
-var level2Duration = regexp.MustCompile(
-	`^by_duration:P(?:\d{1,5}D)?(?:T(?:\d{1,6}H)?(?:\d{1,8}M)?(?:\d{1,9}S)?)?$`)
 
 // resetAgeMax stands for every longer age, which a time.Duration may not hold. No record is that old.
 const resetAgeMax = 200 * 365 * 24 * time.Hour
@@ -230,7 +219,6 @@ func groupBoundKeys(k ConfigKey) []BrokerKey {
 	}
 	bound := func(name string, standard int64, word string) BrokerKey {
 		key := ConfigKey{Name: name, Type: k.Type, Default: strconv.FormatInt(standard, 10), Min: k.Min, Max: k.Max}
-		key.Since = k.Since
 		if strings.HasSuffix(name, ".ms") {
 			key.Min, key.Max = min(k.Min, 1), math.MaxInt32
 		}
@@ -306,22 +294,15 @@ func (im *Image) checkGroupSetting(name, value string, asKafka bool) error {
 	case !isKnown:
 		return refusal.New(refusal.InvalidConfig, name, fmt.Sprintf("groups have no setting %q", name),
 			"see docs/reference/group-settings.md for those they have")
-	case im.Level < k.Since:
-		return im.Needs(k.Since, name)
 	case name == KeyDeadLetterTopic && (isInternal || asKafka && strings.HasPrefix(value, "__")):
 		// A dead letter has the key and value that a client wrote, which a coordinator would take for its own.
 		return refusal.New(refusal.InvalidConfig, name,
 			fmt.Sprintf("%s is %q, but names that begin with __ are for internal topics", name, value),
 			"choose another topic")
-	case name == KeyShareReset && isAge && !level2Duration.MatchString(value):
-		return im.Needs(Level3, name+"="+value)
 	case name == KeyDeadLetterTopic, name == KeyShareReset && isAge:
 		return nil
 	}
-	if err := k.Check(value); err != nil || slices.Contains(level2GroupKeys, name) {
-		return err
-	}
-	return im.Needs(Level3, name)
+	return k.Check(value)
 }
 
 // checkSessions refuses a change after which the members of a group would time out between two heartbeats.

@@ -68,28 +68,24 @@ func TestResetAgeReadsWhatJavaReads(t *testing.T) {
 	}
 }
 
-func TestGroupSettingsAreJudgedTogetherAndByLevel(t *testing.T) {
+func TestGroupSettingsAreJudgedTogether(t *testing.T) {
 	type set = map[string]string
 	for _, c := range []struct {
-		level       Level
 		stored, set set
 		want        refusal.Reason
 	}{
-		{Level3, nil, set{KeyConsumerSession: "5000"}, refusal.InvalidConfig},
-		{Level3, nil, set{KeyShareHeartbeat: "50000"}, refusal.InvalidConfig},
-		{Level3, nil, set{KeyShareSession: "4000", KeyShareHeartbeat: "1000"}, ""},
-		{Level3, nil, set{KeyDeadLetterTopic: "__a"}, refusal.InvalidConfig},
-		{Level3, set{KeyShareSession: "4000", KeyDeadLetterTopic: "__a"}, set{KeyShareDeliveries: "3"}, ""},
-		{Level3, nil, set{KeyConsumerAssignment: " 0", KeyShareOffload: "TRUE", KeyShareReset: "by_duration:pt1h"}, ""},
-		{Level2, nil, set{KeyConsumerAssignment: "0"}, refusal.LevelTooLow},
-		{Level2, nil, set{KeyShareReset: "by_duration:pt1h"}, refusal.LevelTooLow},
-		{Level2, nil, set{KeyShareReset: "by_duration:PT1H"}, ""},
+		{nil, set{KeyConsumerSession: "5000"}, refusal.InvalidConfig},
+		{nil, set{KeyShareHeartbeat: "50000"}, refusal.InvalidConfig},
+		{nil, set{KeyShareSession: "4000", KeyShareHeartbeat: "1000"}, ""},
+		{nil, set{KeyDeadLetterTopic: "__a"}, refusal.InvalidConfig},
+		{set{KeyShareSession: "4000", KeyDeadLetterTopic: "__a"}, set{KeyShareDeliveries: "3"}, ""},
+		{nil, set{KeyConsumerAssignment: " 0", KeyShareOffload: "TRUE", KeyShareReset: "by_duration:pt1h"}, ""},
 	} {
 		im := Empty()
-		im.Cluster, im.Level, im.Groups = "c", c.level, map[string]set{"g": c.stored}
+		im.Cluster, im.Level, im.Groups = "c", LevelNewest, map[string]set{"g": c.stored}
 		_, err := Decide(im, &ConfigureGroup{Group: "g", Set: c.set, AsKafka: true}, Env{})
 		if c.want == "" && err != nil || c.want != "" && !refusal.Is(err, c.want) {
-			t.Errorf("%v beside %v at level %d: %v, want %q", c.set, c.stored, c.level, err, c.want)
+			t.Errorf("%v beside %v: %v, want %q", c.set, c.stored, err, c.want)
 		}
 	}
 }

@@ -16,8 +16,8 @@ import (
 func init() {
 	registerCommand(&CreateJoinToken{}, "create_join_token")
 	registerCommand(&RevokeJoinToken{}, "revoke_join_token")
-	registerRecord(&JoinTokenChanged{}, "join_token_changed", Level2)
-	registerRecord(&JoinTokenRemoved{}, "join_token_removed", Level2)
+	registerRecord(&JoinTokenChanged{}, "join_token_changed")
+	registerRecord(&JoinTokenRemoved{}, "join_token_removed")
 }
 
 // JoinToken lets nodes join by themselves. The metadata has the hash of its secret only.

@@ -2,86 +2,63 @@ package metadata
 
 import (
 	"fmt"
-	"strings"
 
-	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/refusal"
 )
 
-// Level numbers what the nodes of a cluster may write for each other: records of the metadata
-// log, records of internal partitions, and batches in partition logs. A cluster writes at one
-// level, which every member reads. A person raises it when all run a newer build.
+// Level is the version of what the nodes of a cluster write: the metadata log, internal topics, partition logs and the
+// remote store. A cluster has one level, which is a record of its metadata log and never falls. No level rewrites a
+// file, so the decoders of all levels stay.
+//
+// Anything new that an older build would misread needs a new level:
+//
+//  1. Add it below, with what it changes, and make it LevelNewest.
+//  2. Write the new thing only while Image.Level has reached it, and refuse what needs it with refusal.LevelTooLow.
+//  3. Move LevelLowestServed to the level before it, and delete the branches for lower levels. A branch in the replay
+//     of records stays for ever, since all members must derive the same image.
 type Level int
 
-// The levels. What is added during the work on one release shares a level.
 const (
-	// Level1 is what releases wrote that knew no levels. A data directory or a node that
-	// names none is at this one.
-	Level1 Level = 1
-	// Level2 adds the records that are registered with it, what fieldLevels lists, and whatever asks Image.Needs for it.
-	Level2 Level = 2
-	// Level3 adds to Level2 in the same three ways.
-	Level3 Level = 3
-	// Level4 adds to Level3 in the same three ways.
-	Level4 Level = 4
-	// Level5 adds to Level4 in the same three ways.
-	Level5 Level = 5
-	// Level6 adds to Level5 in the same three ways.
-	Level6 Level = 6
-	// Level7 adds to Level6 in the same three ways.
-	Level7 Level = 7
+	// Level1 is that of release 0.0.1, which knew no levels: nodes, namespaces, topics, partitions and operations. A data
+	// directory or a node that names no level is at this one.
+	Level1 Level = iota + 1
 
+	// Level2 (0.0.2) added transactions, compacted and standby topics, restores, the consumer protocol, share groups and
+	// the settings of groups; users, ACLs, quotas, TLS and join tokens; the goals of nodes, balancing and throttles.
+	//
+	// From here on a batch may hold changed partitions as columns (Batch.AvoidsColumns).
+	Level2
+
+	// Level3 (0.1.0) added tiered storage, the schema registry, streams groups, the dynamic settings of brokers, ACLs for
+	// address ranges, the replacement of a node, and the topic id of a standby's source.
+	Level3
+
+	// Level4 (0.2.0) added log starts and accepted losses to the metadata; topic descriptions, heartbeats and leader
+	// epochs to the remote store; and MQTT sessions, the topics of share groups and the origin of a copied offset to
+	// __consumer_offsets.
+	//
+	// From here on the replay counts Topic.CompactionStops, and raises the log start of a topic that leaves the store.
+	Level4
+
+	// Level5 (0.3.0) added the length of a node's lease, the files in opened/, user names with a colon, and the settings
+	// for replica lag and producer state.
+	Level5
+
+	// Level6 (0.4.0) added the receipts of admin requests.
+	//
+	// From here on the replay drops the batches of an entry that follow a stale one.
+	Level6
+
+	// Level7 (0.5.0) added topic ids to __transaction_state, the write count to raft's store
+	// (quorum.Config.KeepsOldFormat), unreachable nodes, owed shares and Balancing.RebuildAfter.
+	Level7
+
+	// LevelNewest is the level of a new cluster.
 	LevelNewest = Level7
-	// LevelLowestServed is the floor for serving. A cluster below it is only replayed, and raised to it.
+	// LevelLowestServed is the floor for serving. A cluster below it is only replayed, and raised to it; see
+	// Image.CheckServed.
 	LevelLowestServed = Level7
 )
-
-// fieldLevels lists values in older records that a build without the level would ignore or
-// misunderstand, to the harm of data. What is harmless when ignored is not listed.
-var fieldLevels = []struct {
-	level Level
-	what  string
-	in    func(Record) bool
-}{
-	// A build that does not know cleanup.policy=compact would delete the topic's records by age.
-	{Level2, "compacted topics", func(r Record) bool {
-		switch r := r.(type) {
-		case *TopicCreated:
-			return r.Topic.Compacts()
-		case *TopicConfigured:
-			return (&Topic{Config: r.Config}).Compacts()
-		}
-		return false
-	}},
-	// An older build would give restored records new offsets.
-	{Level2, "restoring topics from a backup", func(r Record) bool {
-		switch r := r.(type) {
-		case *TopicCreated:
-			return r.Topic.Restoring()
-		case *TopicConfigured:
-			return (&Topic{Config: r.Config}).Restoring()
-		}
-		return false
-	}},
-	// An older build would let clients write to it.
-	{Level2, "standby topics", func(r Record) bool { t, ok := r.(*TopicCreated); return ok && t.Topic.Follows != nil }},
-	// An older controller would leave the node where it is.
-	{Level2, "joining and leaving without a hand", func(r Record) bool { n, ok := r.(*NodeChanged); return ok && n.Node.Goal != "" }},
-	// An older controller would keep the replaced node.
-	{Level3, "replacing a broker", func(r Record) bool {
-		n, ok := r.(*NodeChanged)
-		return ok && n.Node.Replaces != model.NoNode
-	}},
-	// An older build would drop these fields, and its metadata would differ.
-	{Level7, "unreachable brokers and owed shares", func(r Record) bool {
-		n, ok := r.(*NodeChanged)
-		return ok && (n.Node.IsUnreachable || n.Node.IsOwedShare)
-	}},
-	{Level7, RebuildFeature, func(r Record) bool {
-		b, ok := r.(*BalancingChanged)
-		return ok && b.Balancing.RebuildAfter != 0
-	}},
-}
 
 // Levels are the lowest and the highest level that a build reads. The zero value is a build that
 // says nothing of levels.
@@ -126,39 +103,6 @@ func CommonLevel(nodes []NewNode) Level {
 	return level
 }
 
-// Needs refuses what the members of the cluster may not all understand yet. What names it for
-// people, as in "transactions".
-func (im *Image) Needs(level Level, what string) error {
-	if im.Level >= level {
-		return nil
-	}
-	return refusal.New(refusal.LevelTooLow, what,
-		fmt.Sprintf("%s: needs format level %d, the cluster writes level %d", what, level, im.Level),
-		"run this build on every broker, then `cluster upgrade finalize`")
-}
-
-// checkLevel refuses a decision with a record that the cluster may not write yet.
-func (im *Image) checkLevel(facts []Record) error {
-	if im.Level >= LevelNewest || im.Cluster == "" {
-		return nil
-	}
-	for _, r := range facts {
-		name := records.name(r)
-		if err := im.Needs(recordLevels[name], strings.ReplaceAll(name, "_", " ")); err != nil {
-			return err
-		}
-		for _, f := range fieldLevels {
-			if f.level > im.Level && f.in(r) {
-				return im.Needs(f.level, f.what)
-			}
-		}
-		if err := im.checkTopicSettings(r); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
 // unreadable refuses a node whose build does not read what the cluster writes.
 func (im *Image) unreadable(subject string, levels Levels) error {
 	if levels.Read(im.Level) {
@@ -170,9 +114,6 @@ func (im *Image) unreadable(subject string, levels Levels) error {
 // Unreadable is the refusal of a node that reads other levels than the cluster writes.
 func Unreadable(subject string, level Level, levels Levels) *refusal.Refusal {
 	advice := fmt.Sprintf("run a newer build, one that reads format level %d", level)
-	if level < levels.Known().Lowest {
-		advice = fmt.Sprintf("run an older build, raise the cluster with `cluster upgrade finalize` to level %d, and then upgrade", levels.Known().Lowest)
-	}
 	return refusal.New(refusal.LevelUnreadable, subject,
 		fmt.Sprintf("the cluster writes format level %d, this build reads level %s", level, levels), advice)
 }

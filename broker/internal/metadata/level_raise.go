@@ -15,14 +15,14 @@ func init() {
 	registerCommand(&ReportLevels{}, "report_levels", Repeatable)
 	registerCommand(&RaiseLevel{}, "raise_level", Repeatable)
 	registerResult(&LevelResult{}, "level")
-	registerRecord(&LevelRaised{}, "level_raised", Level1) // every member reads the level that it raises to
+	registerRecord(&LevelRaised{}, "level_raised")
 }
 
 // IsServed reports whether this build serves a cluster with this image. It is false for the empty image.
 func (im *Image) IsServed() bool { return im.Level >= LevelLowestServed }
 
-// CheckServed refuses a command while the cluster is below LevelLowestServed, unless the raise needs it. Members may run
-// builds of any level then. The commands that pass write only nodes and partitions, which all of those read.
+// CheckServed refuses a command while the cluster is below LevelLowestServed, unless the raise needs it. Members may
+// run builds of any level then. The commands that pass write only nodes and partitions, which all of those read.
 func (im *Image) CheckServed(cmd Command) error {
 	if im.IsServed() || im.Cluster == "" {
 		return nil
@@ -99,10 +99,12 @@ func (c *RaiseLevel) decide(im *Image, env Env) (Decision, error) {
 	switch {
 	case to > LevelNewest || to < Level1:
 		return Decision{}, refusal.New(refusal.InvalidArgument, "level",
-			fmt.Sprintf("level is %d, this controller knows %s", to, Supported), "upgrade the controller first, or leave the level out")
+			fmt.Sprintf("level is %d, this controller knows %s", to, Supported),
+			"upgrade the controller first, or leave the level out")
 	case to < im.Level:
 		return Decision{}, refusal.New(refusal.InvalidArgument, "level",
-			fmt.Sprintf("the cluster writes format level %d, which cannot be lowered to %d", im.Level, to), "to go back, restore a backup from before")
+			fmt.Sprintf("the cluster writes format level %d, which cannot be lowered to %d", im.Level, to),
+			"to go back, restore a backup from before")
 	case to == im.Level:
 		return Decision{Result: &LevelResult{Level: to}}, nil
 	case to < LevelLowestServed:

@@ -1,6 +1,10 @@
 package metadata
 
 import (
+	"fmt"
+	"hash/crc32"
+	"maps"
+	"slices"
 	"strings"
 	"testing"
 
@@ -18,33 +22,25 @@ func formed(t *testing.T, level Level, nodes ...NewNode) *Image {
 	return im
 }
 
-// A record that a released build does not know must not be written at a level that it reads.
-func TestEveryRecordHasALevel(t *testing.T) {
-	released := map[Level]string{
-		Level1: `cluster_formed level_raised node_changed node_removed namespace_created namespace_deleted topic_created
-			topic_deleted topic_cleared topic_configured partitions_added partition_changed partitions_changed
-			producers_allocated operation_started operation_changed move_changed moves_planned operation_forgotten`,
-		Level2: `group_configured topic_resized topic_promoted compaction_held join_token_changed join_token_removed
-			voters_wanted moves_throttled balancing_changed security_changed access_switched rules_changed user_changed
-			user_removed token_changed token_removed quota_changed`,
-		Level3: `head_changed store_reached tier_clock_advanced purge_ended brokers_configured source_identified`,
-		Level4: `objects_adopted purge_begun log_start_raised source_marked`,
-		Level5: `lease_changed`,
-		Level6: `receipt_kept`,
+// A build that reads a level stops at a record that it does not know, and refuses every change beside such a setting.
+func TestNewRecordsAndSettingsNeedANewLevel(t *testing.T) {
+	const level, want = Level7, "225 names, a24e1cde"
+	names := slices.Collect(maps.Keys(records.byName))
+	for _, k := range ConfigKeys {
+		names = append(names, "topic "+k.Name)
 	}
-	want := map[string]Level{}
-	for name := range records.byName {
-		want[name] = LevelNewest
+	for _, k := range GroupKeys {
+		names = append(names, "group "+k.Name)
 	}
-	for level, names := range released {
-		for _, name := range strings.Fields(names) {
-			want[name] = level
+	for _, k := range BrokerKeys {
+		if k.Scope != ReadOnly {
+			names = append(names, "broker "+k.Name)
 		}
 	}
-	for name, level := range want {
-		if recordLevels[name] != level {
-			t.Errorf("record %q is registered with level %d, expected %d", name, recordLevels[name], level)
-		}
+	slices.Sort(names)
+	got := fmt.Sprintf("%d names, %08x", len(names), crc32.ChecksumIEEE([]byte(strings.Join(names, "\n"))))
+	if got != want || level != LevelNewest {
+		t.Errorf("level %d has %s, and level %d was released with %s: see level.go", LevelNewest, got, level, want)
 	}
 }
 
@@ -60,18 +56,6 @@ func TestDataDirectoryWithoutALevelIsAtTheFirst(t *testing.T) {
 	}
 	if im, err = DecodeImage(b); err != nil || im.Level != Level1 {
 		t.Errorf("a snapshot without levels gives level %d, %v", im.Level, err)
-	}
-}
-
-func TestNewRecordsWaitForTheirLevel(t *testing.T) {
-	defer func(before map[string]Level) { recordLevels = before }(recordLevels)
-	recordLevels = map[string]Level{"namespace_created": Level2}
-	create := &CreateNamespace{Name: "orders"}
-	if _, err := Decide(formed(t, Level1), create, Env{}); !refusal.Is(err, refusal.LevelTooLow) {
-		t.Errorf("a record of level 2 was written at level 1: %v", err)
-	}
-	if _, err := Decide(formed(t, Level2), create, Env{}); err != nil {
-		t.Errorf("a record of level 2 was refused at level 2: %v", err)
 	}
 }
 

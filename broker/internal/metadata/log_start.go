@@ -6,7 +6,7 @@ import (
 
 func init() {
 	registerCommand(&RaiseLogStarts{}, "raise_log_starts", Repeatable)
-	registerRecord(&LogStartRaised{}, "log_start_raised", Level4)
+	registerRecord(&LogStartRaised{}, "log_start_raised")
 }
 
 // RaiseLogStarts is how a leader notes deletions that some replica has not carried out, so that this replica does so

@@ -13,7 +13,7 @@ import (
 func init() {
 	registerCommand(&AdvanceMove{}, "advance_move", ControllerOnly)
 	registerCommand(&AdvanceMoves{}, "advance_moves", ControllerOnly)
-	registerRecord(&MoveChanged{}, "move_changed", Level1)
+	registerRecord(&MoveChanged{}, "move_changed")
 }
 
 // AdvanceMove takes one move one stage on: planned -> adding (or the hand-over),

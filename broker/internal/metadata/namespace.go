@@ -11,8 +11,8 @@ import (
 func init() {
 	registerCommand(&CreateNamespace{}, "create_namespace")
 	registerCommand(&DeleteNamespace{}, "delete_namespace")
-	registerRecord(&NamespaceCreated{}, "namespace_created", Level1)
-	registerRecord(&NamespaceDeleted{}, "namespace_deleted", Level1)
+	registerRecord(&NamespaceCreated{}, "namespace_created")
+	registerRecord(&NamespaceDeleted{}, "namespace_deleted")
 }
 
 // CreateNamespace and DeleteNamespace manage namespaces. The default namespace

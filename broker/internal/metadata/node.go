@@ -12,7 +12,7 @@ func init() {
 	registerCommand(&RegisterNode{}, "register_node", Repeatable)
 	registerCommand(&FenceNode{}, "fence_node", Repeatable, ControllerOnly)
 	registerCommand(&UnfenceNode{}, "unfence_node", Repeatable, ControllerOnly)
-	registerRecord(&NodeChanged{}, "node_changed", Level1)
+	registerRecord(&NodeChanged{}, "node_changed")
 }
 
 func removedRefusal(t *Tombstone) error {

@@ -10,7 +10,7 @@ import (
 
 func init() {
 	registerCommand(&SetLease{}, "set_lease", ControllerOnly)
-	registerRecord(&LeaseChanged{}, "lease_changed", Level5)
+	registerRecord(&LeaseChanged{}, "lease_changed")
 }
 
 // SetLease records how long a lease of a node may be, which every later controller has to wait out before it fences

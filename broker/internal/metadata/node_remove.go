@@ -10,7 +10,7 @@ import (
 func init() {
 	registerCommand(&RemoveNode{}, "remove_node", Repeatable, ControllerOnly)
 	registerResult(&RemoveResult{}, "remove")
-	registerRecord(&NodeRemoved{}, "node_removed", Level1)
+	registerRecord(&NodeRemoved{}, "node_removed")
 }
 
 // RemoveNode tombstones a node. Refused while it holds a replica, leads, is retiring a copy or has a live operation.

@@ -15,9 +15,6 @@ func TestReplacementIsRememberedUntilADecommissionEndsIt(t *testing.T) {
 		return im
 	}
 	replace := &ReplaceNode{Old: 1, New: 3}
-	if _, err := Decide(joining(Level2), replace, Env{}); !refusal.Is(err, refusal.LevelTooLow) {
-		t.Errorf("at level 2: %v", err)
-	}
 	after := func(im *Image, cmd Command) *Image {
 		t.Helper()
 		d, err := Decide(im, cmd, Env{})

@@ -16,10 +16,10 @@ func init() {
 	registerCommand(&FinishOperation{}, "finish_operation", Repeatable, ControllerOnly)
 	registerCommand(&CancelOperation{}, "cancel_operation", Repeatable)
 	registerResult(&OperationResult{}, "operation")
-	registerRecord(&OperationStarted{}, "operation_started", Level1)
-	registerRecord(&OperationChanged{}, "operation_changed", Level1)
-	registerRecord(&MovesPlanned{}, "moves_planned", Level1)
-	registerRecord(&OperationForgotten{}, "operation_forgotten", Level1)
+	registerRecord(&OperationStarted{}, "operation_started")
+	registerRecord(&OperationChanged{}, "operation_changed")
+	registerRecord(&MovesPlanned{}, "moves_planned")
+	registerRecord(&OperationForgotten{}, "operation_forgotten")
 }
 
 // keptOperations bounds the finished operations that the image remembers.

@@ -8,7 +8,7 @@ import (
 )
 
 func init() {
-	registerRecord(&PartitionChanged{}, "partition_changed", Level1)
+	registerRecord(&PartitionChanged{}, "partition_changed")
 }
 
 // clone copies the partition for change, one partition epoch on. Its slices are

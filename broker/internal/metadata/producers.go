@@ -11,7 +11,7 @@ import (
 func init() {
 	registerCommand(&AllocateProducers{}, "allocate_producers", Repeatable)
 	registerResult(&ProducersResult{}, "producers")
-	registerRecord(&ProducersAllocated{}, "producers_allocated", Level1)
+	registerRecord(&ProducersAllocated{}, "producers_allocated")
 }
 
 // AllocateProducers reserves a block of producer ids for a node.

@@ -13,7 +13,7 @@ func init() {
 	registerCommand(&Reassign{}, "reassign")
 	registerCommand(&LowerDesiredReplicas{}, "lower_desired_replicas", Repeatable, ControllerOnly)
 	registerResult(&ReassignResult{}, "reassign")
-	registerRecord(&TopicResized{}, "topic_resized", Level2)
+	registerRecord(&TopicResized{}, "topic_resized")
 }
 
 // Reassign has partitions moved to replicas that somebody chose. Each change is taken or refused
@@ -213,9 +213,6 @@ func (im *Image) shrinkDesired(moves []*Move) []Record {
 // settleDesired makes the wanted replicas of topics what an operation that has ended left of
 // them. More are still wanted than there are when nothing was taken away, unless the aim has a number.
 func (im *Image) settleDesired(o *Operation, aim Aim) []Record {
-	if im.Needs(Level2, "") != nil {
-		return nil // an operation has to end; it took nothing away, which needs that level too
-	}
 	if aim.Replicas > 0 {
 		return desired(map[model.TopicID]int{aim.Topic: aim.Replicas})
 	}

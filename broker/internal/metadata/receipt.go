@@ -12,7 +12,7 @@ func init() {
 	registerCommand(&KeepReceipt{}, "keep_receipt", Repeatable)
 	registerCommand(&AwaitAllNodes{}, "await_all_nodes", Repeatable, Everywhere)
 	registerResult(&ReceiptResult{}, "receipt")
-	registerRecord(&ReceiptKept{}, "receipt_kept", Level6)
+	registerRecord(&ReceiptKept{}, "receipt_kept")
 }
 
 // The bounds of Image.Receipts. Each new receipt drops the oldest ones that are beyond a bound.
@@ -105,7 +105,7 @@ var ErrRivalAttempt = refusal.New(refusal.OutcomeUnknown, "request id",
 // Decide is Decide for a command of the claim's request. If the command has an effect, the receipt is in the same
 // batch, so that no image has one without the other. A nil claim adds nothing.
 func (c *Claim) Decide(im *Image, cmd Command, env Env) (Decision, error) {
-	if c == nil || im.Level < Level6 {
+	if c == nil {
 		return Decide(im, cmd, env)
 	}
 	if c.hasRival(im) {

@@ -96,9 +96,9 @@ func TestAttemptGoesOnOnlyFromTheReceiptThatItHasRead(t *testing.T) {
 func TestReceiptsBeginWithLevel6(t *testing.T) {
 	t.Parallel()
 	im, now := formed(t, Level5), time.Unix(1e9, 0)
-	d, err := (&Claim{}).Decide(im, &RaiseLevel{}, Env{Now: now})
+	d, err := Decide(im, &RaiseLevel{}, Env{Now: now})
 	if err != nil || len(d.Records) != 1 {
-		t.Fatalf("at level 5 a command with a claim gives %d records, %v", len(d.Records), err)
+		t.Fatalf("the raise gives %d records, %v", len(d.Records), err)
 	}
 	if after, _ := im.Apply(Batch{Base: im.Revision, Records: d.Records}); !after.Receipts.CompleteSince.Equal(now) {
 		t.Errorf("receipts are complete since %v, expected the time of the upgrade", after.Receipts.CompleteSince)

@@ -126,9 +126,7 @@ func (im *Image) beginAgain(p *Partition) *Partition {
 	if !home.Fenced {
 		np.Leader = home.ID
 	}
-	if im.Level >= Level4 {
-		np.LossEpoch = np.LeaderEpoch
-	}
+	np.LossEpoch = np.LeaderEpoch
 	return np
 }
 

@@ -33,7 +33,6 @@ var (
 	commands, results, records = newRegistry("command"), newRegistry("result"), newRegistry("record")
 
 	commandTraits = map[string][]Trait{}
-	recordLevels  = map[string]Level{}
 )
 
 func registerCommand(cmd Command, name string, traits ...Trait) {
@@ -44,12 +43,8 @@ func registerCommand(cmd Command, name string, traits ...Trait) {
 // registerResult names a type that Decision.Result may have.
 func registerResult(result any, name string) { results.add(result, name) }
 
-// registerRecord names a record. Decide refuses a command that would write it while the cluster is below level.
-// A new record gets the newest level, so that older builds never meet it.
-func registerRecord(r Record, name string, level Level) {
-	records.add(r, name)
-	recordLevels[name] = level
-}
+// registerRecord names a record. A new one needs a new format level; see level.go.
+func registerRecord(r Record, name string) { records.add(r, name) }
 
 // registry maps stable names to types, both ways.
 type registry struct {

@@ -7,7 +7,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/refusal"
 )
 
-// A restore keeps its state in two settings of each topic, which every build of Level2 stores. KeyRestoring is true
+// A restore keeps its state in two settings of each topic. KeyRestoring is true
 // until the topic is whole. KeyRestoreBackup begins with the id of the backup, and goes on in one of three ways:
 //
 //	ID from topic X         The records come from topic X of that backup. This stays when the topic is whole.

@@ -13,7 +13,7 @@ import (
 func init() {
 	registerCommand(&SetSecurity{}, "set_security", Repeatable, ControllerOnly)
 	registerCommand(&ReportKey{}, "report_key", Repeatable)
-	registerRecord(&SecurityChanged{}, "security_changed", Level2)
+	registerRecord(&SecurityChanged{}, "security_changed")
 }
 
 // SecurityMode says who is served without TLS.

@@ -18,9 +18,9 @@ func init() {
 	registerCommand(&PromoteTopic{}, "promote_topic")
 	registerCommand(&IdentifySource{}, "identify_source")
 	registerCommand(&MarkSource{}, "mark_source")
-	registerRecord(&SourceMarked{}, "source_marked", Level4)
-	registerRecord(&TopicPromoted{}, "topic_promoted", Level2)
-	registerRecord(&SourceIdentified{}, "source_identified", Level3)
+	registerRecord(&SourceMarked{}, "source_marked")
+	registerRecord(&TopicPromoted{}, "topic_promoted")
+	registerRecord(&SourceIdentified{}, "source_identified")
 }
 
 // Source is the topic that a standby topic follows. Its records arrive at the offsets that they have there, and clients write
@@ -35,8 +35,8 @@ type Source struct {
 	DelayMs int64 `json:"delay_ms,omitempty"`
 	// Keys, when not empty, is a regular expression: other records do not arrive.
 	Keys string `json:"keys,omitempty"`
-	// ID tells the source from a later topic of the same name. It is zero below Level3, until a source in another
-	// cluster has first answered, and when that cluster has no topic ids.
+	// ID tells the source from a later topic of the same name. It is zero until the source of a standby from below
+	// Level3, or one in another cluster, has first answered, and when that cluster has no topic ids.
 	ID model.TopicID `json:"id,omitzero"`
 	// Marks say how far the source of a delayed standby was when, so that the delay outlasts its leaders.
 	Marks *SourceMarks `json:"marks,omitempty"`
@@ -197,9 +197,7 @@ func (im *Image) follow(c *CreateTopic) (*CreateTopic, error) {
 	}
 	taken := *c
 	taken.Partitions = len(source.Partitions)
-	if im.Level >= Level3 {
-		taken.Follows = s.withID(source.ID)
-	}
+	taken.Follows = s.withID(source.ID)
 	taken.Dispatch = cmp.Or(taken.Dispatch, source.Dispatch)
 	if taken.Replicas == 0 && taken.DesiredReplicas == 0 {
 		taken.DesiredReplicas = source.DesiredReplicas
@@ -258,7 +256,7 @@ func (im *Image) standbysKeepingUp(before, after *Topic) (records []Record) {
 		return nil
 	}
 	for _, t := range im.SortedTopics() {
-		// A standby is younger than its source, so the ids rule out a cycle. Below Level3 they are not known.
+		// A standby is younger than its source, so the ids rule out a cycle. One that was made below Level3 has none.
 		if t.Follows == nil || t.Follows.Cluster != "" || t.Follows.ID != before.ID {
 			continue
 		}

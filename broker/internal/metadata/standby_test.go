@@ -122,38 +122,32 @@ func TestStandbyIsNotLostWithItsSource(t *testing.T) {
 }
 
 func TestStandbyKeepsTheFirstIDOfItsSource(t *testing.T) {
-	for _, level := range []Level{Level2, Level3} {
-		im := formed(t, level, NewNode{ID: 1, Levels: Supported})
-		im.Nodes[1].Fenced = false
-		uuids := byte(0)
-		env := Env{Now: time.Unix(1e9, 0), NewUUID: func() [16]byte { uuids++; return [16]byte{uuids} }}
-		do := func(c Command) error {
-			d, err := Decide(im, c, env)
-			im, _ = im.Apply(Batch{Base: im.Revision, Records: d.Records})
-			return err
-		}
-		create := func(name string, follows *Source) *Topic {
-			full := model.TopicName{Namespace: "default", Topic: name}
-			if err := do(&CreateTopic{Name: full, Follows: follows}); err != nil {
-				t.Fatal(err)
-			}
-			return im.Topic(full)
-		}
-		source := create("orders", nil)
-		near, far := create("near", &Source{Topic: "orders"}), create("far", &Source{Topic: "orders", Cluster: "east"})
-		err := do(&IdentifySource{ID: far.ID, SourceID: model.TopicID{7}})
-		if level == Level2 {
-			if !refusal.Is(err, refusal.LevelTooLow) || !near.Follows.ID.IsZero() {
-				t.Errorf("an id was written that the level lacks: %v, %+v", err, near.Follows)
-			}
-			continue
-		}
-		if err := do(&IdentifySource{ID: far.ID, SourceID: model.TopicID{8}}); err != nil {
+	im := formed(t, LevelNewest, NewNode{ID: 1, Levels: Supported})
+	im.Nodes[1].Fenced = false
+	uuids := byte(0)
+	env := Env{Now: time.Unix(1e9, 0), NewUUID: func() [16]byte { uuids++; return [16]byte{uuids} }}
+	do := func(c Command) error {
+		d, err := Decide(im, c, env)
+		im, _ = im.Apply(Batch{Base: im.Revision, Records: d.Records})
+		return err
+	}
+	create := func(name string, follows *Source) *Topic {
+		full := model.TopicName{Namespace: "default", Topic: name}
+		if err := do(&CreateTopic{Name: full, Follows: follows}); err != nil {
 			t.Fatal(err)
 		}
-		if got := im.Topics.Get(far.ID).Follows.ID; got != (model.TopicID{7}) || near.Follows.ID != source.ID {
-			t.Errorf("the sources are %v and %v", got, near.Follows.ID)
-		}
+		return im.Topic(full)
+	}
+	source := create("orders", nil)
+	near, far := create("near", &Source{Topic: "orders"}), create("far", &Source{Topic: "orders", Cluster: "east"})
+	if err := do(&IdentifySource{ID: far.ID, SourceID: model.TopicID{7}}); err != nil {
+		t.Fatal(err)
+	}
+	if err := do(&IdentifySource{ID: far.ID, SourceID: model.TopicID{8}}); err != nil {
+		t.Fatal(err)
+	}
+	if got := im.Topics.Get(far.ID).Follows.ID; got != (model.TopicID{7}) || near.Follows.ID != source.ID {
+		t.Errorf("the sources are %v and %v", got, near.Follows.ID)
 	}
 }
 

@@ -11,7 +11,7 @@ import (
 
 func init() {
 	registerCommand(&ThrottleMoves{}, "throttle_moves", Repeatable)
-	registerRecord(&MovesThrottled{}, "moves_throttled", Level2)
+	registerRecord(&MovesThrottled{}, "moves_throttled")
 }
 
 // MoveThrottle bounds what each node gives to replicas outside the ISR, over all moves. Replicas in

@@ -13,9 +13,9 @@ func init() {
 	registerCommand(&ReachStore{}, "reach_store", Repeatable)
 	registerCommand(&AdvanceTierClock{}, "advance_tier_clock", Repeatable)
 	registerCommand(&EndPurge{}, "end_purge", Repeatable)
-	registerRecord(&StoreReached{}, "store_reached", Level3)
-	registerRecord(&TierClockAdvanced{}, "tier_clock_advanced", Level3)
-	registerRecord(&PurgeEnded{}, "purge_ended", Level3)
+	registerRecord(&StoreReached{}, "store_reached")
+	registerRecord(&TierClockAdvanced{}, "tier_clock_advanced")
+	registerRecord(&PurgeEnded{}, "purge_ended")
 }
 
 // Tier is the cluster's remote store, and what is in it.

@@ -95,9 +95,8 @@ func (im *Image) judgeTiering(wasTiered bool, config map[string]string) error {
 	return im.judgeStore(KeyRemoteStorage)
 }
 
-// judgeUntiering refuses to switch tiering off while a replica is away, or runs a build that does not tell its log
-// start. Replicas have deleted different parts of what is in the store, and all have to agree on the log start before a
-// reader relies on it.
+// judgeUntiering refuses to switch tiering off while a replica is away. Replicas have deleted different parts of
+// what is in the store, and all have to agree on the log start before a reader relies on it.
 func (im *Image) judgeUntiering(t *Topic) error {
 	for _, p := range t.Partitions {
 		head := im.Head(p.ID)
@@ -111,14 +110,6 @@ func (im *Image) judgeUntiering(t *Topic) error {
 						"needs all replicas, so that they agree on the log start", p.ID.Index, id),
 					fmt.Sprintf("start or replace broker %d, or wait until it has caught up, and repeat the change; "+
 						"`ister admin topics describe %s` shows the ISR", id, t.Name))
-			}
-			if levels := im.Nodes[id].Levels; im.Level < Level4 && !levels.Read(Level4) {
-				return refusal.New(refusal.LevelNotReadByAll, t.Name,
-					fmt.Sprintf("broker %d has a replica of partition %d and reads format levels %s; switching tiered "+
-						"storage off needs level %d of all replicas, so that they agree on the log start",
-						id, p.ID.Index, levels, Level4),
-					fmt.Sprintf("finish the upgrade: run this build on broker %d and all others, and repeat the change",
-						id))
 			}
 		}
 	}
@@ -172,9 +163,6 @@ func (t *Topic) judgeLocalRetention(local, whole, lag string) error {
 // judgeStore refuses a setting that needs the store, unless the cluster has one. The first use needs every live node
 // to have reached it.
 func (im *Image) judgeStore(setting string) error {
-	if err := im.Needs(Level3, "tiered storage"); err != nil {
-		return err
-	}
 	if im.Tier == nil {
 		return wantOfStore{refusal.New(refusal.InvalidConfig, setting, setting+" is true, but the cluster has no remote store",
 			"start the brokers with --remote-store DIRECTORY or --remote-store s3://BUCKET/PREFIX")}

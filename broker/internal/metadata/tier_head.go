@@ -11,7 +11,7 @@ import (
 func init() {
 	registerCommand(&CommitHead{}, "commit_head", Repeatable)
 	registerCommand(&RaiseHead{}, "raise_head", Repeatable)
-	registerRecord(&HeadChanged{}, "head_changed", Level3)
+	registerRecord(&HeadChanged{}, "head_changed")
 }
 
 // Head says which records of a partition are in the store. Start and End only grow. Start is the log start that
@@ -135,7 +135,7 @@ func (c *CommitHead) decide(im *Image, _ Env) (Decision, error) {
 		head.AtMs = im.Tier.ClockMs + max(im.Tier.StepMs, 1)
 		// The transaction coordinators may be as old as the metadata was, and give out the producer epochs of this
 		// manifest again. A new batch would then be taken for a retry, and acknowledged without being written.
-		head.IsForeign = old.Unsure && im.Level >= Level4
+		head.IsForeign = old.Unsure
 	}
 	head.Unsure = false
 	raised := head.Raised(max(old.Start, c.Head.Start))

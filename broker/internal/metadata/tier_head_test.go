@@ -191,22 +191,3 @@ func TestSwitchingTieringOffBringsNoDeletedRecordsBack(t *testing.T) {
 		t.Errorf("the log starts at %d, and the records before 4 were deleted", got)
 	}
 }
-
-func TestTieringStaysOnWhileAReplicaRunsAnOlderBuild(t *testing.T) {
-	s := newHeadStory(t)
-	s.image.Level = Level3
-	for _, old := range s.image.Partition(s.id).Replicas {
-		for id, n := range s.image.Nodes {
-			if n.Levels = Supported; id == old {
-				n.Levels.Highest = Level3
-			}
-		}
-		off := &AlterTopic{ID: s.id.Topic, Set: map[string]string{KeyRemoteStorage: "false"}}
-		s.expectUnchanged(off, "finish the upgrade")
-		s.image.Nodes[old].Levels = Supported
-	}
-	s.line("alter t remote.storage.enable=false")
-	if s.topicNamed("t").Tiered() {
-		t.Error("tiering is still on, although every broker is upgraded")
-	}
-}

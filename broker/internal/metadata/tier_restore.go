@@ -14,8 +14,8 @@ func init() {
 	registerCommand(&RestoreFromStore{}, "restore_from_store")
 	registerCommand(&PurgeFromStore{}, "purge_from_store", Repeatable)
 	registerCommand(&RecoverFromStore{}, "recover_from_store")
-	registerRecord(&ObjectsAdopted{}, "objects_adopted", Level4)
-	registerRecord(&PurgeBegun{}, "purge_begun", Level4)
+	registerRecord(&ObjectsAdopted{}, "objects_adopted")
+	registerRecord(&PurgeBegun{}, "purge_begun")
 }
 
 // TopicDescription is what the store keeps of a topic's metadata, so that a cluster without it can restore the topic.
@@ -141,9 +141,6 @@ func (c *RestoreFromStore) decide(im *Image, env Env) (Decision, error) {
 }
 
 func (c *RestoreFromStore) judge(im *Image) error {
-	if err := im.Needs(Level4, "restoring topics from a remote store"); err != nil {
-		return err
-	}
 	switch t := im.TopicAt(c.Prefix); {
 	case len(c.Heads) == 0 || c.Prefix == "":
 		return refusal.New(refusal.InvalidArgument, c.Topic.Name, "got no partition or no prefix", "")
@@ -200,7 +197,7 @@ func (c *PurgeFromStore) decide(im *Image, _ Env) (Decision, error) {
 			fmt.Sprintf("`ister admin topics delete %s` deletes the topic and its objects", t.Name))
 	}
 	if im.Tier == nil || c.ValidateOnly || im.Tier.IsPurged(c.Prefix) {
-		return Decision{}, im.Needs(Level4, "purging topics from a remote store")
+		return Decision{}, nil
 	}
 	return Decision{Records: []Record{&PurgeBegun{Prefix: c.Prefix}}}, nil
 }

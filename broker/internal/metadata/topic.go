@@ -13,7 +13,7 @@ import (
 func init() {
 	registerCommand(&CreateTopic{}, "create_topic")
 	registerResult(&TopicResult{}, "topic")
-	registerRecord(&TopicCreated{}, "topic_created", Level1)
+	registerRecord(&TopicCreated{}, "topic_created")
 }
 
 // CreateTopic makes a topic and places its partitions. Result: TopicResult.
@@ -122,9 +122,6 @@ func (c *CreateTopic) decide(im *Image, env Env) (Decision, error) {
 	}
 	if err := judgeRoom(im, c.Name, assignment); err != nil {
 		return Decision{}, err
-	}
-	if err := im.checkLevel([]Record{&TopicCreated{Topic: t}}); err != nil {
-		return Decision{}, err // also with ValidateOnly
 	}
 	t.Partitions = im.newPartitions(t, assignment)
 	d := Decision{Result: &TopicResult{Topic: im.WithDefaults(t)}}

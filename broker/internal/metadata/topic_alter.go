@@ -13,8 +13,8 @@ import (
 func init() {
 	registerCommand(&AlterTopic{}, "alter_topic", Repeatable)
 	registerCommand(&AddPartitions{}, "add_partitions")
-	registerRecord(&TopicConfigured{}, "topic_configured", Level1)
-	registerRecord(&PartitionsAdded{}, "partitions_added", Level1)
+	registerRecord(&TopicConfigured{}, "topic_configured")
+	registerRecord(&PartitionsAdded{}, "partitions_added")
 }
 
 // ListChange adds the elements of Value, which commas part, to a setting that is a list, or removes them.
@@ -63,11 +63,6 @@ func (c *AlterTopic) decide(im *Image, _ Env) (Decision, error) {
 	}
 	if t.Tiered() && !changed.Tiered() {
 		if err := im.judgeUntiering(t); err != nil {
-			return Decision{}, err
-		}
-	}
-	if c.ValidateOnly {
-		if err := im.checkLevel([]Record{&TopicConfigured{ID: t.ID, Config: changed.Config}}); err != nil {
 			return Decision{}, err
 		}
 	}

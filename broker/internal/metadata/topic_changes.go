@@ -20,7 +20,7 @@ const (
 
 // ChangeTopics lets the topics of one request share a commit. It decides its commands in order, each as if the earlier
 // ones were committed. It stops before a command that is refused or does not fit, and the caller sends the rest again.
-// So a refusal is always the first command's. Controllers know this command from Level6 on. Result: TopicsResult.
+// So a refusal is always the first command's. Result: TopicsResult.
 type ChangeTopics struct {
 	Changes []TopicChange `json:"changes"`
 }

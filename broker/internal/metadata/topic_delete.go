@@ -10,8 +10,8 @@ import (
 
 func init() {
 	registerCommand(&DeleteTopic{}, "delete_topic")
-	registerRecord(&TopicDeleted{}, "topic_deleted", Level1)
-	registerRecord(&TopicCleared{}, "topic_cleared", Level1)
+	registerRecord(&TopicDeleted{}, "topic_deleted")
+	registerRecord(&TopicCleared{}, "topic_cleared")
 }
 
 // DeleteTopic removes a topic, its partitions and its part of running moves.

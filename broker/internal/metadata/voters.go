@@ -8,7 +8,7 @@ import (
 
 func init() {
 	registerCommand(&SetVoters{}, "set_voters", Repeatable)
-	registerRecord(&VotersWanted{}, "voters_wanted", Level2)
+	registerRecord(&VotersWanted{}, "voters_wanted")
 }
 
 const (

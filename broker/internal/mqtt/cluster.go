@@ -12,7 +12,6 @@ import (
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/peer"
-	"github.com/ister-mq/ister/internal/leaf/xslices"
 )
 
 // takeoverWait bounds the wait for other nodes. After it, the client is served anyway: one silent node must not keep
@@ -24,8 +23,6 @@ const (
 	callClaim   = "mqtt.claim"    // ends older connections
 	callAbsent  = "mqtt.absent"   // names the nodes that have missed a claim
 	callCatchUp = "mqtt.catch-up" // brings such a node what it has missed
-	// callTakeOver is the name of callClaim in releases of format level 3.
-	callTakeOver = "mqtt-take-over"
 )
 
 // Peers are the other nodes.
@@ -89,11 +86,6 @@ func NewCluster(control Control, peers Peers) *Cluster {
 		}
 		peers.Handle(name, peer.MembersOnly, peer.Decoded(answer))
 	}
-	takeOver := func(ctx context.Context, _ peer.Identity, clients []clientKey) (any, error) {
-		claims := xslices.Map(clients, func(key clientKey) claim { return claim{Client: key} })
-		return c.answer(ctx, callClaim, claimRequest{Claims: claims}), nil
-	}
-	peers.Handle(callTakeOver, peer.MembersOnly, peer.Decoded(takeOver))
 	return c
 }
 
@@ -201,18 +193,14 @@ func (c *Cluster) callOthers(call string, r claimRequest) (found claimResponse, 
 	return found, absent
 }
 
-// call calls one node. A node that does not know the call counts as having answered, since asking again would change
-// nothing.
+// call calls one node.
 func (c *Cluster) call(n *metadata.Node, call string, r claimRequest) (out claimResponse, isAnswered bool) {
 	ctx, cancel := context.WithTimeout(c.lifetime, takeoverWait)
 	defer cancel()
 	to := peer.Target{Address: n.Endpoints.Raft, Node: n.ID, Incarnation: n.Incarnation}
 	err := c.peers.Call(ctx, to, call, r, &out)
-	if peer.UnknownMethod(err) && call == callClaim {
-		err = c.peers.Call(ctx, to, callTakeOver, xslices.Map(r.Claims, func(one claim) clientKey { return one.Client }), nil)
-	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.clock = max(c.clock, out.Clock)
-	return out, err == nil || peer.UnknownMethod(err)
+	return out, err == nil
 }

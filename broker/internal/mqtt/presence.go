@@ -27,7 +27,7 @@ const (
 	sessionCallsMax = 64
 )
 
-var errNoSession = errors.New("the cluster is below format level 4, or has no room for more sessions; " +
+var errNoSession = errors.New("the cluster has no room for more sessions; " +
 	"the client may discard unacknowledged messages when it connects again")
 
 // presence is what a connection knows of its client's stored session.

@@ -75,7 +75,7 @@ func (s *Server) evictFor(ctx context.Context, claims []claim, isLate bool) (_ h
 	s.mu.Lock()
 	for _, one := range claims {
 		for _, c := range s.clients[one.Client] {
-			if c.stamp < one.Stamp || c.stamp == one.Stamp && !isLate || one.Stamp == 0 { // Format level 3 has no stamps.
+			if c.stamp < one.Stamp || c.stamp == one.Stamp && !isLate {
 				older = append(older, c)
 			} else {
 				kept = append(kept, c.key)

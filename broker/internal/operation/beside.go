@@ -76,8 +76,7 @@ func (t *Turns) Hold(steps []Pursuit, im *metadata.Image, now time.Time) []Pursu
 	if t.heldSince.IsZero() {
 		t.heldSince = now
 	}
-	canBeOwed := im.Level >= metadata.Level7
-	if canBeOwed && since(t.heldSince, now) >= turnWait {
+	if since(t.heldSince, now) >= turnWait {
 		return steps
 	}
 	return slices.DeleteFunc(steps, isShare)

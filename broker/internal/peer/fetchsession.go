@@ -74,8 +74,7 @@ func (c *FetchClient) Fetch(ctx context.Context, request *FetchRequest, response
 	return nil
 }
 
-// Interrupt has the leader answer the request that it holds at once, or the next request if it holds none. A leader
-// that does not read format level 6 ends the session instead.
+// Interrupt has the leader answer the request that it holds at once, or the next request if it holds none.
 func (c *FetchClient) Interrupt() {
 	if c.write(fetchHead{status: fetchInterrupt}.append(nil)) != nil {
 		_ = c.Close() // A part of it may have been written. Fetch reports the end.

@@ -63,7 +63,7 @@ func (nt *Manager) catalogLoop() {
 // catalogedStore returns the store if this node has to write the catalog, and nil otherwise.
 func (nt *Manager) catalogedStore() (*tier.Store, *metadata.Image) {
 	isActive := nt.IsController() && nt.control.LeaseValid()
-	if im := nt.control.Image(); isActive && im.Level >= metadata.Level4 && im.Tier.IsUsed() {
+	if im := nt.control.Image(); isActive && im.Tier.IsUsed() {
 		return nt.Reached(), im
 	}
 	return nil, nil

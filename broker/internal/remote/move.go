@@ -41,13 +41,10 @@ func (nt *Manager) prove(ctx context.Context, im *metadata.Image, r *reaching, s
 	}
 	self, _ := nt.control.Self()
 	var other, unanswered error
-	hasOldBuild := false
 	for _, n := range im.SortedNodes() {
 		var seen sight
 		switch {
 		case n.ID == self:
-		case !n.Levels.Read(metadata.Level4):
-			hasOldBuild = hasOldBuild || !n.Fenced
 		// A fenced node is asked too, since it may be starting. It need not answer.
 		case nt.host.Call(ctx, n.ID, methodSees, r.claim, &seen) != nil && !n.Fenced, seen.IsUndecided:
 			unanswered = fmt.Errorf("%w: broker %d, or its store, does not answer", errUnproven, n.ID)
@@ -63,8 +60,6 @@ func (nt *Manager) prove(ctx context.Context, im *metadata.Image, r *reaching, s
 	switch {
 	case other != nil:
 		return other
-	case hasOldBuild: // It cannot be asked, so the marker has to do until it is upgraded.
-		return nil
 	case unanswered != nil:
 		return unanswered
 	}

@@ -71,17 +71,12 @@ func (nt *Manager) CheckOrphans() (found refusal.Findings) {
 	defer a.mu.Unlock()
 	a.orphans = withoutKnown(a.orphans, im)
 	for _, prefix := range a.orphans[:min(len(a.orphans), topicsNamed)] {
-		var steps advice.Advice
-		if im.Level < metadata.Level4 {
-			steps = append(steps, advice.Run("a purge needs format level 4, so first finish the upgrade with %s",
-				"ister", "admin", "cluster", "upgrade", "finalize"))
-		}
 		id := path.Base(prefix)
 		purge := advice.Run("they cannot be restored, and nothing reads them: %s deletes them",
 			"ister", "admin", "store", "purge", id)
 		found.Advise(refusal.SeverityWarning, "STORE_UNKNOWN_TOPIC", refusal.Object{Name: "remote store"},
 			"the remote store has objects of a topic with the id "+id+", which neither it nor the cluster describes",
-			append(steps, purge.Losing())...)
+			purge.Losing())
 	}
 	return found
 }

@@ -94,9 +94,6 @@ func (nt *Manager) probe(ctx context.Context, im *metadata.Image, r *reaching) e
 	if err != nil {
 		return err
 	}
-	if err := im.Needs(metadata.Level3, "tiered storage"); err != nil {
-		return err
-	}
 	self, _ := nt.control.Self()
 	entry := &metadata.ReachStore{Node: self, Location: r.location}
 	if im.Tier != nil {
@@ -298,7 +295,7 @@ func (nt *Manager) AwaitsStore() bool {
 func (nt *Manager) SeeksStore() bool {
 	im := nt.control.Image()
 	if im.Tier == nil {
-		return nt.cfg.Location != "" && im.Level >= metadata.Level3
+		return nt.cfg.Location != "" && im.IsServed()
 	}
 	self, _ := nt.control.Self()
 	return !model.HasNode(im.Tier.Nodes, self)
@@ -308,11 +305,6 @@ func (nt *Manager) SeeksStore() bool {
 func (nt *Manager) StoreStatus() (tier.Status, bool) {
 	im, s := nt.control.Image(), nt.store.Load()
 	switch {
-	case s != nil && im.Level < metadata.Level3:
-		return tier.Status{
-			Location: nt.cfg.Location, Problem: "tiered storage needs format level 3", IsPermanent: true,
-			Advice: "run this build on every broker, then `cluster upgrade finalize`",
-		}, true
 	case s != nil:
 		status := s.Status()
 		if !status.IsReached && status.IsPermanent && im.Tier != nil && status.Location != im.Tier.Location {

@@ -120,8 +120,8 @@ func (v *StoreVisit) LastHeartbeat(ctx context.Context) (time.Time, error) {
 // TakeOver makes the store of a cluster that is gone this cluster's.
 func (v *StoreVisit) TakeOver(ctx context.Context, isDryRun bool) error {
 	nt, im := v.node, v.node.control.Image()
-	if err := im.Needs(metadata.Level4, "restoring topics from a remote store"); err != nil || v.isOwn {
-		return err
+	if v.isOwn {
+		return nil
 	}
 	if len(v.owners) == 0 {
 		return refusal.New(refusal.InvalidArgument, v.location, "it is no remote store: it has no object under owner/",
@@ -162,8 +162,8 @@ func (v *StoreVisit) TakeOver(ctx context.Context, isDryRun bool) error {
 // Replace switches the tiered topics to this store, even if it lacks their records.
 func (v *StoreVisit) Replace(ctx context.Context, isDryRun bool) error {
 	nt, im := v.node, v.node.control.Image()
-	if err := im.Needs(metadata.Level3, "tiered storage"); err != nil || v.isOwn && v.location == im.Tier.Location {
-		return err
+	if v.isOwn && v.location == im.Tier.Location {
+		return nil
 	}
 	if im.Tier.IsUsed() {
 		switch max(nt.reachesNow(ctx), nt.othersReach(im)) {

@@ -156,8 +156,6 @@ type FetchFrom struct {
 	// LogStart is that of the follower. With KeepsOwnStart it does not take the leader's over.
 	LogStart      model.Offset
 	KeepsOwnStart bool
-	// IsStartDoubted says that the follower may take lost files for a log start.
-	IsStartDoubted bool
 	// SkipTo has a follower below it start anew there, since the records before are in the remote store. 0: none.
 	SkipTo model.Offset
 }
@@ -182,8 +180,6 @@ type FetchData struct {
 	Batches        []byte
 	// Origin is how old the batches are. With Producers, its Age is how long those have been idle.
 	Origin segment.Origin
-	// IsCopiedAnew: the logs are said to diverge only because the follower lacks older records. Not for the wire.
-	IsCopiedAnew bool
 	// HighWatermarkChanged: this fetch moved the leader's high watermark, so
 	// waiters and consumers may go on. Not for the wire.
 	HighWatermarkChanged bool
@@ -207,13 +203,6 @@ func (r *Replica) LeaderFetch(f FetchFrom, now time.Time) (FetchData, error) {
 	if f.Offset < f.SkipTo && f.SkipTo <= r.log.LogEnd() {
 		verdict, d.LogStart = replication.TooOld, max(d.LogStart, f.SkipTo)
 	}
-	lacksOldest := f.IsStartDoubted && f.LogStart > max(r.log.LogStart(), r.deleting, r.partition.LogStart)
-	if verdict == replication.Prefix && lacksOldest && !r.partition.Member(f.Node) && !r.leader.MayBeInSync(f.Node) {
-		// It cannot be elected, so its log may be empty for a while. Every release begins anew when nothing is shared.
-		verdict, divergence = replication.Diverges, replication.Divergence{Epoch: model.NoEpoch, End: f.LogStart}
-		d.IsCopiedAnew = true
-		r.leader.Forget(f.Node)
-	}
 	switch verdict {
 	case replication.TooOld:
 		d.Producers, d.Origin.Age = r.log.ProducersBefore(d.LogStart), r.log.ProducersIdle(d.LogStart)
@@ -227,7 +216,6 @@ func (r *Replica) LeaderFetch(f FetchFrom, now time.Time) (FetchData, error) {
 	case replication.Prefix:
 		d.HighWatermarkChanged = r.leader.Fetched(f.Node, f.NodeEpoch, f.Offset, now)
 		r.leader.Starts(f.Node, f.LogStart, f.KeepsOwnStart)
-		r.leader.LacksOldest(f.Node, lacksOldest)
 		d.LogStart = r.StartFor(f.Offset)
 		if f.Offset < r.log.LogEnd() && f.MaxBytes > 0 {
 			var err error

@@ -129,9 +129,6 @@ func (l *Leader) wanted(id model.NodeID, member bool, now time.Time) (model.Node
 	if model.HasNode(l.assigned.Stalled, id) && (!member || l.inSync(l.assigned.Stalled) >= l.assigned.MinISR) {
 		return 0, false
 	}
-	if f.lacksOldest && !l.needsLacking(id, member) {
-		return 0, false
-	}
 	if member {
 		// The controller kept it at its current epoch; it may not have asked yet.
 		return max(current, f.epoch), true

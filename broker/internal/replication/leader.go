@@ -65,7 +65,6 @@ type follower struct {
 	askedEnd      model.Offset // the leader's log end at askedAt
 	start         model.Offset
 	keepsOwnStart bool
-	lacksOldest   bool // its log starts later than any deletion explains
 }
 
 // NewLeader begins a leader epoch on a log that ends at logEnd, of which counted

@@ -13,7 +13,7 @@ func (l *Leader) IsSettled() bool {
 	}
 	for id, f := range l.followers {
 		isMember, isFenced := model.HasNode(a.ISR, id), a.Eligible[id] == 0
-		staysIn := isMember && !isFenced && f.epoch != 0 && f.end >= l.logEnd && !f.lacksOldest
+		staysIn := isMember && !isFenced && f.epoch != 0 && f.end >= l.logEnd
 		staysOut := !isMember && isFenced
 		if !staysIn && !staysOut {
 			return false

@@ -35,8 +35,6 @@ func TestTimeChangesNothingForASettledLeader(t *testing.T) {
 				l.Appended(end, now)
 			case 1:
 				l.Counted(end, now)
-			case 2:
-				l.LacksOldest(follower, draw.IntN(2) == 0)
 			default:
 				l.Fetched(follower, model.NodeEpoch(1+draw.IntN(2)), end-model.Offset(draw.IntN(2)), now)
 			}

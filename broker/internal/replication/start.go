@@ -19,32 +19,3 @@ func (l *Leader) HasStart(node model.NodeID, start model.Offset) bool {
 	f := l.followers[node]
 	return f != nil && f.start >= start
 }
-
-// LacksOldest is called after Fetched, and records whether a follower lacks records that are not deleted. That follower
-// then leaves the ISR, so that it can be copied anew.
-func (l *Leader) LacksOldest(node model.NodeID, lacks bool) {
-	if f := l.followers[node]; f != nil {
-		f.lacksOldest = lacks
-	}
-}
-
-// needsLacking reports whether the ISR needs a follower although the follower lacks its oldest records. Writes must go
-// on, so these followers leave the ISR one at a time, and only if min ISR is kept.
-func (l *Leader) needsLacking(id model.NodeID, isMember bool) bool {
-	if !isMember {
-		return l.UnderMinISR()
-	}
-	for _, other := range l.assigned.ISR {
-		if f := l.followers[other]; other < id && f != nil && f.lacksOldest {
-			return true
-		}
-	}
-	return l.inSync([]model.NodeID{id}) < l.assigned.MinISR
-}
-
-// Forget drops the progress of a follower outside the ISR that is told to empty its log.
-func (l *Leader) Forget(node model.NodeID) {
-	if f := l.followers[node]; f != nil {
-		*f = follower{}
-	}
-}

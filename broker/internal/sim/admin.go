@@ -169,7 +169,7 @@ func (a *admin) alterMinISR(im *metadata.Image) {
 	if n := a.s.random.IntN(4); n > 0 {
 		cmd.Set = map[string]string{metadata.KeyMinISR: strconv.Itoa(n)}
 	}
-	if im.Level >= metadata.Level3 && im.Revision%3 == 0 { // the cluster's default instead
+	if im.Revision%3 == 0 { // the cluster's default instead
 		a.propose(&metadata.ConfigureBrokers{Set: cmd.Set, Delete: cmd.Delete})
 		return
 	}

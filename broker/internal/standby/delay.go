@@ -14,9 +14,8 @@ import (
 // faulty replay keeps the old timestamps. Two sources of information do, and both err towards a longer delay:
 //
 //   - An Ister source reports how long ago the last record of each segment was appended.
-//   - The standby's leader records the source's position over time, in marks. From Level4 on, the marks are in the
-//     metadata too. Below Level4, a new leader begins without marks, and holds back the records of the source's active
-//     segment for the whole delay again.
+//   - The standby's leader records the source's position over time, in marks. The marks are in the metadata too, so
+//     that a new leader does not wait the whole delay again.
 
 // marksMax is twice the number of marks that are made during one delay.
 const marksMax = 64
@@ -69,7 +68,7 @@ func savedMarks(saved []metadata.SourceMark, now time.Time) (out []mark) {
 // saveMarks writes the source's position to the metadata, for the partitions whose records are held back.
 func (f *follower) saveMarks(ctx context.Context) {
 	isDue := time.Since(f.markedAt) >= max(markInterval(f.delay()), lookInterval/2)
-	if f.delay() == 0 || !isDue || f.cfg.Control.Image().Level < metadata.Level4 {
+	if f.delay() == 0 || !isDue {
 		return
 	}
 	ends := map[int32]model.Offset{}

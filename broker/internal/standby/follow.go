@@ -201,12 +201,12 @@ func (f *follower) identify(ctx context.Context, id model.TopicID) error {
 		}
 	}
 	if f.sourceID.IsZero() && !id.IsZero() {
-		f.sourceID = knownID(t, f.gather(ctx, t)) // Below Level3 the other leaders are all that remembers it.
+		f.sourceID = knownID(t, f.gather(ctx, t))
 	}
 	if areOthers(f.sourceID, id) {
 		return errReplaced
 	}
-	if t.Follows.ID.IsZero() && !id.IsZero() && f.cfg.Control.Image().Level >= metadata.Level3 {
+	if t.Follows.ID.IsZero() && !id.IsZero() {
 		result, err := f.propose(ctx, &metadata.IdentifySource{ID: f.id, SourceID: id})
 		if err != nil {
 			return fmt.Errorf("note the id of the source: %w", err)

@@ -40,7 +40,7 @@ func (s *Standbys) UseRegistry(r Registry) { s.registry.Store(&r) }
 
 // ownRegistry returns this cluster's registry, or nil while there is none.
 func (s *Standbys) ownRegistry() Registry {
-	if r := s.registry.Load(); r != nil && s.cfg.Control.Image().Level >= metadata.Level3 {
+	if r := s.registry.Load(); r != nil {
 		return *r
 	}
 	return nil

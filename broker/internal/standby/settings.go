@@ -46,7 +46,7 @@ var keepsAll = map[string]string{metadata.KeyRetentionMs: "-1", metadata.KeyRete
 // settingsToTake returns the source's settings that the standby needs. Without them it would delete records that the
 // source keeps, or accept records whose schemas the source refuses. Only a new standby begins to compact, since that
 // would delete records which have arrived.
-func settingsToTake(t *metadata.Topic, theirs map[string]string, hasRegistry, isNew bool) map[string]string {
+func settingsToTake(t *metadata.Topic, theirs map[string]string, isNew bool) map[string]string {
 	out := map[string]string{}
 	for _, name := range carriedSettings {
 		own, isSet := t.Setting(name)
@@ -56,7 +56,7 @@ func settingsToTake(t *metadata.Topic, theirs map[string]string, hasRegistry, is
 			isDue = isNew && !t.Tiered() && strings.Contains(value, metadata.CleanupCompact)
 		}
 		if strings.HasSuffix(name, validationSuffix) || strings.HasSuffix(name, strategySuffix) {
-			isDue = hasRegistry && !isSet && value != own
+			isDue = !isSet && value != own
 		}
 		if isKnown && isDue && metadata.CheckConfig(map[string]string{name: value}) == nil {
 			out[name] = value
@@ -68,7 +68,7 @@ func settingsToTake(t *metadata.Topic, theirs map[string]string, hasRegistry, is
 	}
 	expires := cmp.Or(out[metadata.KeyCleanup], policy) != metadata.CleanupCompact
 	if expires && theirs[metadata.KeyCleanup] == metadata.CleanupCompact { // The source deletes nothing for its age.
-		maps.Copy(out, settingsToTake(t, keepsAll, hasRegistry, isNew))
+		maps.Copy(out, settingsToTake(t, keepsAll, isNew))
 	}
 	return out
 }
@@ -98,7 +98,7 @@ func (s *Standbys) takeSettings(ctx context.Context, from source, t *metadata.To
 		}
 		theirs = keepsAll
 	}
-	taken := settingsToTake(t, theirs, s.cfg.Control.Image().Level >= metadata.Level3, isNew)
+	taken := settingsToTake(t, theirs, isNew)
 	if len(taken) == 0 {
 		return nil
 	}

@@ -224,7 +224,7 @@ type readAnswer struct {
 	Aborted   []dataapi.Aborted `json:"aborted,omitempty"`
 	Start     model.Offset      `json:"start"`
 	Stable    model.Offset      `json:"stable"`
-	End       model.Offset      `json:"end"` // 0 from builds that read Level2 at most
+	End       model.Offset      `json:"end"`
 	IsOutside bool              `json:"is_outside,omitempty"`
 	Error     string            `json:"error,omitempty"`
 }

@@ -13,8 +13,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/telemetry"
 )
 
-// report is what the leader of a partition tells other nodes. Builds that read Level2 at most know the fields up to
-// Problem, so the zero value of each later one means that all is well.
+// report is what the leader of a partition tells other nodes.
 type report struct {
 	Partition int32 `json:"partition"`
 	// End is the high watermark here, and Known that of the source at Seen. Nil is unknown.

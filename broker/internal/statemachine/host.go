@@ -327,12 +327,10 @@ func (h *Host[M]) createTopic(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, createTimeout)
 	defer cancel()
 	topic := h.cfg.Topic
-	if h.cfg.Control.Image().Needs(metadata.Level2, "compacted topics") == nil {
-		// Only the last record of each key counts, which this tells tools that look. Snapshots keep the log short
-		// also where nothing compacts it: in the log of groups, and until a cluster is upgraded.
-		topic.Config = maps.Clone(topic.Config)
-		topic.Config[metadata.KeyCleanup] = metadata.CleanupCompact
-	}
+	// Only the last record of each key counts, which this tells tools that look. Snapshots keep the log short
+	// also where nothing compacts it: in the log of groups, and in a topic that was made at format level 1.
+	topic.Config = maps.Clone(topic.Config)
+	topic.Config[metadata.KeyCleanup] = metadata.CleanupCompact
 	_, err := h.cfg.Control.Propose(ctx, &topic)
 	switch {
 	case err == nil || refusal.Is(err, refusal.TopicExists):

@@ -40,8 +40,6 @@ type Source struct {
 	CutsTail bool
 	// Producers gives segment.Log.ProducersBefore.
 	Producers func(model.Offset) []byte
-	// KeepsEpochs makes the manifest keep the leader epoch history, which needs format level 4.
-	KeepsEpochs bool
 	// Pace returns when a chunk of about so many bytes may be sent. It may be nil.
 	Pace func(ctx context.Context, bytes int)
 }
@@ -102,9 +100,9 @@ func (s *Store) writeManifest(
 	}
 	m.Start, m.Fresh, m.Epochs = p.Head.Start, len(added), epochsFrom(m.Epochs, p.Head.Start)
 	for _, u := range added {
-		if m.Chunks, m.Epoch = append(m.Chunks, u.entry), u.epoch; src.KeepsEpochs {
-			m.Epochs = withEpochs(m.Epochs, u.epochs...)
-		}
+		m.Chunks = append(m.Chunks, u.entry)
+		m.Epoch = u.epoch
+		m.Epochs = withEpochs(m.Epochs, u.epochs...)
 	}
 	if len(added) > 0 {
 		if m.Producers = src.Producers(added[len(added)-1].entry.End); len(m.Producers) > producersBytesMax {

@@ -32,8 +32,6 @@ type source struct {
 	sequence uint64
 	through  time.Duration // all that the node served until then is counted
 	wasIdle  bool          // before its first sample, so that the ledger has missed nothing
-	// isGrowthOnly marks a node of a release that sends no samples.
-	isGrowthOnly bool
 }
 
 // NewLedger returns a ledger that watches from now on. All later times must be of the same monotonic clock.
@@ -48,21 +46,11 @@ func (l *Ledger) Add(node model.NodeID, epoch model.NodeEpoch, sample Sample, no
 		return
 	}
 	from.epoch, from.sequence = epoch, sample.Sequence
-	from.isGrowthOnly = false
 	end := now.Sub(l.began) - max(0, sample.Age)
 	l.count(sample.Counts, end-sample.Span, end)
 	if !sample.HasMore {
 		from.through = max(from.through, end)
 	}
-}
-
-// AddGrowth stands in for Add where a node sends no samples. It takes the bytes by which the partitions that the node
-// leads have grown since its previous report.
-func (l *Ledger) AddGrowth(node model.NodeID, grown Counts, now time.Time) {
-	from, end := l.source(node, false), now.Sub(l.began)
-	l.count(grown, from.through, end)
-	from.through = end
-	from.isGrowthOnly = true
 }
 
 // Forget drops a node that has left the cluster. What it has counted stays.
@@ -107,20 +95,11 @@ func (l *Ledger) Recent(im *metadata.Image) map[model.Partition]placement.Traffi
 }
 
 // Lasting is the traffic of the last 8 minutes without bursts and pauses, for plans that nobody asked for.
-//
-// It has only writes while a node sends no samples. That node would seem to have no readers, and so attract them all.
 func (l *Ledger) Lasting(im *metadata.Image) map[model.Partition]placement.Traffic {
-	isGrowthOnly := xslices.Any(maps.Keys(im.Nodes), func(id model.NodeID) bool {
-		return l.sources[id] != nil && l.sources[id].isGrowthOnly
-	})
 	scratch := make([]float32, lastingBuckets)
 	return l.estimates(im, func(s *series, end time.Duration) placement.Traffic {
 		_, lasting := s.rings()
-		rates := lasting.estimate(end, scratch, meanWithoutBursts)
-		if isGrowthOnly {
-			return placement.Traffic{Written: rates.Written}
-		}
-		return rates
+		return lasting.estimate(end, scratch, meanWithoutBursts)
 	})
 }
 

@@ -181,17 +181,3 @@ func TestBurstsDoNotLastAndIdlePartitionsAreForgotten(t *testing.T) {
 		t.Error("an idle partition keeps its history")
 	}
 }
-
-func TestGrowthStandsInForSamples(t *testing.T) {
-	c := newCluster(t, 1)
-	id := c.topic.Partitions[0].ID
-	for i := range uint64(60) {
-		c.now = c.now.Add(time.Second)
-		c.ledger.AddGrowth(1, Counts{id: {Written: rate}}, c.now)
-		c.ledger.Add(2, 1, Sample{Sequence: i + 1, Span: time.Second, Counts: Counts{id: {Read: 7}}}, c.now)
-	}
-	recent, lasting := c.ledger.Recent(c.image)[id], c.ledger.Lasting(c.image)[id]
-	if recent != (placement.Traffic{Written: rate, Read: 7}) || lasting != (placement.Traffic{Written: rate}) {
-		t.Errorf("the recent traffic is %+v, and the lasting %+v", recent, lasting)
-	}
-}

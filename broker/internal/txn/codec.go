@@ -44,7 +44,7 @@ func key(id ID) []byte {
 func Marker() record.Rec { return record.Rec{Key: key("")} }
 
 // record encodes a transaction as it is now.
-func (t *transaction) record(withTopicIDs bool) record.Rec {
+func (t *transaction) record() record.Rec {
 	b := binary.BigEndian.AppendUint16(nil, uint16(valueVersion))
 	b = binary.BigEndian.AppendUint64(b, uint64(t.producer.ID))
 	b = binary.BigEndian.AppendUint16(b, uint16(t.producer.Epoch))
@@ -54,7 +54,7 @@ func (t *transaction) record(withTopicIDs bool) record.Rec {
 			b = append(b, byte(status))
 		}
 	}
-	b = t.appendPartitions(b, withTopicIDs)
+	b = t.appendPartitions(b)
 	b = binary.BigEndian.AppendUint64(b, uint64(t.updated.UnixMilli()))
 	b = binary.BigEndian.AppendUint64(b, uint64(millis(t.started)))
 	b = t.appendTags(b)
@@ -69,7 +69,7 @@ func millis(t time.Time) int64 {
 	return t.UnixMilli()
 }
 
-func (t *transaction) appendPartitions(b []byte, withTopicIDs bool) []byte {
+func (t *transaction) appendPartitions(b []byte) []byte {
 	topics := xslices.Runs(partitionsOf(t), Partition.topic)
 	b = binary.AppendUvarint(b, uint64(len(topics)+1))
 	for _, run := range topics {
@@ -79,7 +79,7 @@ func (t *transaction) appendPartitions(b []byte, withTopicIDs bool) []byte {
 		for _, at := range run {
 			b = binary.BigEndian.AppendUint32(b, uint32(at.Partition))
 		}
-		if id := run[0].TopicID; withTopicIDs && !id.IsZero() {
+		if id := run[0].TopicID; !id.IsZero() {
 			b = append(b, 1, tagTopicID, byte(len(id)))
 			b = append(b, id[:]...)
 		} else {

@@ -33,9 +33,6 @@ func comparePartitions(a, b Partition) int {
 		cmp.Compare(a.Topic, b.Topic), bytes.Compare(a.TopicID[:], b.TopicID[:]), cmp.Compare(a.Partition, b.Partition))
 }
 
-// KeepTopicIDs makes records hold topic ids from now on. They need format level 7.
-func (s *State) KeepTopicIDs() { s.keepsTopicIDs = true }
-
 // partitionsOf lists the partitions of a transaction, sorted. One without an id stands for all of its name.
 func partitionsOf(t *transaction) []Partition {
 	all := slices.SortedFunc(maps.Keys(t.partitions), comparePartitions)

@@ -1,7 +1,6 @@
 package txn
 
 import (
-	"bytes"
 	"encoding/json"
 	"slices"
 	"testing"
@@ -18,7 +17,7 @@ type namesakes struct {
 	now    Partition // of the topic that has the name
 	// isAdded: the name was added. isJoined: the present topic was added or written to.
 	isAdded, isJoined bool
-	// isByName: an earlier release or format level has dropped an id.
+	// isByName: a caller has given no id.
 	isByName bool
 }
 
@@ -28,7 +27,6 @@ var namesakeSteps = map[rune]func(*namesakes){
 	'w': func(n *namesakes) { n.write(n.now) },
 	'W': func(n *namesakes) { n.write(n.now.withoutID()) },
 	'f': (*namesakes).failOver,
-	'u': func(n *namesakes) { n.state.KeepTopicIDs() },
 	'r': func(n *namesakes) {
 		n.now.TopicID[0]++
 		n.isJoined = false
@@ -60,11 +58,6 @@ func (n *namesakes) failOver() {
 	if err := next.Replay(r); err != nil {
 		n.t.Fatal(err)
 	}
-	next.keepsTopicIDs = n.state.keepsTopicIDs
-	if !next.keepsTopicIDs && bytes.Contains(r.Value, n.now.TopicID[1:]) {
-		n.t.Fatal("a record has a topic id below format level 7")
-	}
-	n.isByName = n.isByName || n.isAdded && !next.keepsTopicIDs
 	n.state = next
 }
 
@@ -99,7 +92,7 @@ func tryNamesakes(t *testing.T, steps string) {
 	}
 }
 
-// Every sequence of five steps is tried: add and write (in capitals without an id), fail over, upgrade, recreate.
+// Every sequence of five steps is tried: add and write (in capitals without an id), fail over, recreate.
 func TestOnlyTopicsThatJoinedGetAMarker(t *testing.T) {
 	var extend func(steps string)
 	extend = func(steps string) {

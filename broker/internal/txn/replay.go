@@ -57,7 +57,7 @@ func (s *State) IDs() []ID { return slices.Sorted(maps.Keys(s.byID)) }
 // Snapshot returns the records that make up a transactional id now.
 func (s *State) Snapshot(id ID) []record.Rec {
 	if t := s.byID[id]; t != nil {
-		return []record.Rec{t.record(s.keepsTopicIDs)}
+		return []record.Rec{t.record()}
 	}
 	return nil
 }

@@ -34,8 +34,6 @@ type State struct {
 	open   map[ID]*transaction // those that are Ongoing, for Tick
 	bytes  int                 // about what all take
 	out    Output
-
-	keepsTopicIDs bool // in records
 }
 
 // transaction is a transactional id with its latest transaction.
@@ -82,7 +80,7 @@ const (
 func (s *State) write(now time.Time, t *transaction) {
 	t.updated = now
 	s.weigh(t)
-	s.out.Records = append(s.out.Records, t.record(s.keepsTopicIDs))
+	s.out.Records = append(s.out.Records, t.record())
 }
 
 // weigh keeps what is derived from a transaction.

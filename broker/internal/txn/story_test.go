@@ -98,7 +98,7 @@ func (s *story) run(d *datadriven.TestData) string {
 		d.ScanArgs(s.t, "to", &n)
 		t := s.state.byID[id(d)]
 		t.producer.Epoch = model.ProducerEpoch(n)
-		s.log = append(s.log, t.record(true))
+		s.log = append(s.log, t.record())
 	case "show":
 	default:
 		s.t.Fatalf("unknown command %s", d.Cmd)

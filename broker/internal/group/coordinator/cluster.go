@@ -117,7 +117,7 @@ func (c *Coordinator) show(_ context.Context, id group.ID) (group.Overview, erro
 	return o, err
 }
 
-// unknownOffset is the answer of a leader that gives none. Nodes of format level 3 say -1 for it, which otherwise means
+// unknownOffset is the answer of a leader that gives none. It is not -1, which means
 // that no record is as young as a time.
 const unknownOffset model.Offset = -2
 

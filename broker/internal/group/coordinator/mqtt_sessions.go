@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/ister-mq/ister/broker/internal/group"
-	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 )
 
@@ -17,7 +16,7 @@ var changeSession = question[group.SessionChange, group.SessionResult]{
 // committed. It may be retried after an error.
 func (c *Coordinator) ChangeSession(ctx context.Context, change group.SessionChange) (group.SessionResult, error) {
 	im := c.cfg.Control.Image()
-	if im.Level < metadata.Level4 || change.Lifetime == 0 && im.Topic(model.OffsetsTopic) == nil {
+	if change.Lifetime == 0 && im.Topic(model.OffsetsTopic) == nil {
 		return group.SessionResult{}, nil
 	}
 	node, err := c.GroupCoordinator(ctx, change.Client)

@@ -5,8 +5,6 @@ import (
 	"time"
 
 	"github.com/ister-mq/ister/broker/internal/group"
-	"github.com/ister-mq/ister/broker/internal/metadata"
-	"github.com/ister-mq/ister/broker/internal/refusal"
 	"github.com/ister-mq/ister/broker/internal/statemachine"
 )
 
@@ -65,10 +63,6 @@ func (c *Coordinator) Heartbeat(caller group.Caller) error {
 // Beat implements kafka.Groups. It is answered even while the log takes no appends: the session of
 // the member goes on.
 func (c *Coordinator) Beat(b *group.Beat, done func(group.Beaten, error)) {
-	if err := c.cfg.Control.Image().Needs(metadata.Level2, "groups whose partitions the broker assigns"); err != nil {
-		done(group.Beaten{}, err)
-		return
-	}
 	err := c.do(b.Group, func(*partition) step {
 		return func(s *group.State, now time.Time) (group.Output, func(error)) {
 			beaten, out, refused := s.Beat(now, b)
@@ -124,12 +118,6 @@ func (c *Coordinator) DeleteGroup(id group.ID, done func(error)) {
 // each takes such a step. While the log takes no appends nothing is changed, so that the
 // backlog stays short.
 func (c *Coordinator) each(id group.ID, done func([]error, error), take change) {
-	if id == "" { // An older coordinator would list such a group and refuse its offsets, which fails backups.
-		if err := c.cfg.Control.Image().Needs(metadata.Level3, "offsets without a group id"); err != nil {
-			done(nil, refusal.New(refusal.InvalidGroup, "group", err.Error(), "give the client a group id"))
-			return
-		}
-	}
 	err := c.do(id, func(p *partition) step {
 		return func(s *group.State, now time.Time) (group.Output, func(error)) {
 			if p.isBehind {

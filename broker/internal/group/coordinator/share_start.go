@@ -28,11 +28,8 @@ type awaited struct {
 }
 
 // AwaitTopic makes a share group begin at the first record of a topic that does not exist yet, for consumers that never
-// join the group. It creates the group if need be. Below format level 4 it does nothing.
+// join the group. It creates the group if need be.
 func (c *Coordinator) AwaitTopic(ctx context.Context, id group.ID, topic string) error {
-	if c.cfg.Control.Image().Level < metadata.Level4 {
-		return nil
-	}
 	node, err := c.GroupCoordinator(ctx, id)
 	if err == nil {
 		_, err = ask(ctx, c, node, awaitTopic, awaited{id, topic})

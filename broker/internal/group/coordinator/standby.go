@@ -12,7 +12,6 @@ import (
 	"github.com/ister-mq/ister/broker/internal/group"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
-	"github.com/ister-mq/ister/broker/internal/refusal"
 	"github.com/ister-mq/ister/broker/internal/statemachine"
 )
 
@@ -20,8 +19,7 @@ var (
 	listPositions = question[string, positionsHere]{Name: "groups.positions", Answer: (*Coordinator).positions}
 
 	carryPositions = question[*group.CarryRequest, struct{}]{Name: "groups.carry", Answer: (*Coordinator).carry}
-	// Share groups have their own call, because an older build would turn a share group into a consumer group.
-	carryShares = question[*group.CarryRequest, struct{}]{
+	carryShares    = question[*group.CarryRequest, struct{}]{
 		Name: "groups.carry-shares", Answer: (*Coordinator).carryShared,
 	}
 )
@@ -29,7 +27,6 @@ var (
 // positionsHere is what the groups of one node have committed in a topic.
 type positionsHere struct {
 	Groups []group.TopicOffsets
-	// Shares are separate from Groups for the same reason: older builds would take them for consumer groups.
 	Shares []group.TopicOffsets `json:",omitempty"`
 	// Partitions is how many partitions of the internal topic were looked at. Right after an election a node may not
 	// know every partition that it leads.
@@ -77,15 +74,9 @@ func (c *Coordinator) OffsetsIn(ctx context.Context, topic string) ([]group.Topi
 	var asked sync.WaitGroup
 	for node, led := range statemachine.LedBy(internal) {
 		asked.Go(func() {
-			var found positionsHere
-			var err error
-			if c.isOlderBuild(node) {
-				found.Groups, err = c.offsetsOneByOne(ctx, node, topic)
-			} else {
-				found, err = ask(ctx, c, node, listPositions, topic)
-				if err == nil && !found.covers(led) {
-					err = errUnavailable
-				}
+			found, err := ask(ctx, c, node, listPositions, topic)
+			if err == nil && !found.covers(led) {
+				err = errUnavailable
 			}
 			mu.Lock()
 			defer mu.Unlock()
@@ -96,64 +87,17 @@ func (c *Coordinator) OffsetsIn(ctx context.Context, topic string) ([]group.Topi
 	return all, failed
 }
 
-// isOlderBuild reports that a node does not know the calls of this file, which came with Level3.
-func (c *Coordinator) isOlderBuild(node model.NodeID) bool {
-	n := c.cfg.Control.Image().Nodes[node]
-	return n != nil && !n.Levels.Read(metadata.Level3)
-}
-
-// offsetsOneByOne asks a node for each group's offsets separately, with calls that every build understands.
-func (c *Coordinator) offsetsOneByOne(ctx context.Context, node model.NodeID, topic string) (
-	[]group.TopicOffsets, error,
-) {
-	listed, err := ask(ctx, c, node, listGroups, statemachine.Led{})
-	if err != nil {
-		return nil, err
-	}
-	var out []group.TopicOffsets
-	for _, g := range listed {
-		o, err := ask(ctx, c, node, showGroup, g.ID)
-		if refusal.Is(err, refusal.GroupNotFound) || g.Kind == group.Share {
-			continue
-		}
-		if err != nil {
-			return out, err
-		}
-		one := group.TopicOffsets{Group: g.ID}
-		for _, p := range o.Positions {
-			if p.Topic == topic && p.Committed != nil {
-				one.Offsets = append(one.Offsets, group.Commit{TopicPartition: p.TopicPartition, Offset: *p.Committed})
-			}
-		}
-		if len(one.Offsets) > 0 {
-			out = append(out, one)
-		}
-	}
-	return out, nil
-}
-
 // Carry gives a group positions in a standby topic, wherever it is coordinated. See group.State.Carry.
 func (c *Coordinator) Carry(ctx context.Context, r *group.CarryRequest) error {
 	node, err := c.GroupCoordinator(ctx, r.Group)
 	if err != nil {
 		return err
 	}
+	call := carryPositions
 	if r.IsShare {
-		if n := c.cfg.Control.Image().Nodes[node]; n != nil && n.Levels.Read(metadata.Level4) {
-			_, err = ask(ctx, c, node, carryShares, r)
-		}
-		return err
+		call = carryShares
 	}
-	if !c.isOlderBuild(node) {
-		_, err = ask(ctx, c, node, carryPositions, r)
-		return err
-	}
-	// An older build takes positions only for a group without members.
-	commit := group.CommitRequest{Caller: group.Caller{Group: r.Group, Generation: group.NoGeneration}}
-	for _, one := range r.Offsets {
-		commit.Offsets = append(commit.Offsets, one.Commit)
-	}
-	_, err = ask(ctx, c, node, commitFor, &commit)
+	_, err = ask(ctx, c, node, call, r)
 	return err
 }
 
@@ -161,13 +105,10 @@ func (c *Coordinator) carry(ctx context.Context, r *group.CarryRequest) (struct{
 	return struct{}{}, wait(ctx, func(done func(error)) {
 		answer := func(errs []error, err error) { done(cmp.Or(err, cmp.Or(errs...))) }
 		c.each(r.Group, answer, func(s *group.State, now time.Time) ([]error, group.Output, error) {
-			im := c.cfg.Control.Image()
-			if isLate(im, r) {
+			if isLate(c.cfg.Control.Image(), r) {
 				return nil, group.Output{}, errUnavailable
 			}
-			return s.Carry(now, &group.CarryRequest{
-				Group: r.Group, Offsets: r.Offsets, LogsOrigin: im.Level >= metadata.Level4,
-			})
+			return s.Carry(now, r)
 		})
 	})
 }

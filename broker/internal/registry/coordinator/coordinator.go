@@ -87,9 +87,6 @@ func (c *Coordinator) Close() {
 
 // Change carries a command out. An error is a *registry.Error, or else a refusal after which nothing has changed.
 func (c *Coordinator) Change(ctx context.Context, command registry.Command) (registry.Result, error) {
-	if err := c.cfg.Control.Image().Needs(metadata.Level3, "the schema registry"); err != nil {
-		return registry.Result{}, registry.Errorf(registry.NotPermitted, "%v", err)
-	}
 	// Nothing but a change creates the topic.
 	if state, err := c.stateWithoutTopic(ctx); err == nil && state != nil {
 		var records []record.Rec
@@ -145,13 +142,11 @@ func (c *Coordinator) stateWithoutTopic(ctx context.Context) (*registry.State, e
 	if c.topic() != nil {
 		return nil, nil
 	}
-	if im := c.cfg.Control.Image(); im.Level >= metadata.Level3 || !c.cfg.Control.LeaseValid() {
-		ctx, cancel := context.WithTimeout(ctx, patience)
-		defer cancel()
-		_, err := c.cfg.Control.Propose(ctx, &metadata.CreateTopic{Name: model.SchemasTopic, ValidateOnly: true})
-		if r := refusal.As(err); err != nil && (r == nil || r.Kind != refusal.Precondition && r.Kind != refusal.Invalid) {
-			return nil, err // TOPIC_EXISTS too: the image has it in a moment.
-		}
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	_, err := c.cfg.Control.Propose(ctx, &metadata.CreateTopic{Name: model.SchemasTopic, ValidateOnly: true})
+	if r := refusal.As(err); err != nil && (r == nil || r.Kind != refusal.Precondition && r.Kind != refusal.Invalid) {
+		return nil, err // TOPIC_EXISTS too: the image has it in a moment.
 	}
 	return registry.New(&c.cache), nil
 }

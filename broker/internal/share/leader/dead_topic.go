@@ -73,7 +73,6 @@ func checkTarget(t *metadata.Topic) (cause string, _ error) {
 	case t == nil:
 		return causeUnavailable, errNotLeader
 	case t.Follows != nil:
-		// The reason must not be of the kind Invalid, because leaders of format level 3 would then drop their letters.
 		return causeStandby, refusal.New(refusal.TopicProtected, t.Name, "a standby topic takes no dead letters",
 			"promote it, or give the group another dead letter topic")
 	case t.Restoring():
@@ -96,9 +95,6 @@ const (
 
 // partBytesMax bounds the bytes of a batch in one call, since nodes do not accept much longer messages.
 const partBytesMax = 8 << 20
-
-// wholeBytesMax is the largest batch that fits one call at all, in base64 and with the rest of the message.
-const wholeBytesMax = (peer.ControlSizeMax - 4<<10) / 4 * 3
 
 type burial struct {
 	Partition model.Partition `json:"partition"`
@@ -142,9 +138,7 @@ func (s *Sharing) send(b burial) error {
 		defer cancel()
 		return s.cfg.Peers.Call(ctx, targetOf(n), question, request, nil)
 	}
-	if isWhole, err := goesWhole(n, len(b.Batch)); err != nil {
-		return err
-	} else if isWhole {
+	if len(b.Batch) <= partBytesMax {
 		return call(buryQuestion, b)
 	}
 	s.transfers.turn <- struct{}{}
@@ -156,18 +150,6 @@ func (s *Sharing) send(b burial) error {
 		}
 	}
 	return nil
-}
-
-// goesWhole reports whether a batch goes to a node in one call. Builds before level 4 take no parts.
-func goesWhole(to *metadata.Node, size int) (bool, error) {
-	switch {
-	case to.Levels.Read(metadata.Level4):
-		return size <= partBytesMax, nil
-	case size > wholeBytesMax:
-		return false, fmt.Errorf("a dead letter has %d bytes, and the release of broker %d takes %d at most: "+
-			"upgrade that broker", size, to.ID, wholeBytesMax)
-	}
-	return true, nil
 }
 
 // add takes a part from a node, and returns the batch once it is whole.

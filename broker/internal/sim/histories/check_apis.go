@@ -146,9 +146,6 @@ func (h *history) askMaxTimestamp(p partition, c contents) error {
 // askEpochs asks where each leader epoch of the records ends. A consumer that is told too little believes that the log
 // was truncated, and one that is told too much misses a truncation.
 func (h *history) askEpochs(p partition, c contents) error {
-	if p.topic.lacksEpochs {
-		return nil
-	}
 	for i, r := range c.all {
 		most := c.end
 		if i+1 < len(c.all) {

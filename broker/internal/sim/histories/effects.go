@@ -143,11 +143,7 @@ func restoresFromStore(h *history, s *site, i invocation, run func(...string) ou
 	run(i.with("--dry-run", "--output", "json")...).decode(&said)
 	for _, t := range said.Topics {
 		if s.expected[t.Name] == nil {
-			s.expected[t.Name] = func() *topic {
-				restored := unknownTopic()
-				restored.lacksEpochs = h.beganAtLevel3
-				return restored
-			}
+			s.expected[t.Name] = unknownTopic
 			defer delete(s.expected, t.Name)
 		}
 	}

@@ -47,9 +47,6 @@ type history struct {
 	backups []*savedBackup
 	names   int // how many were given out
 
-	// beganAtLevel3 says that a store may have manifests of that format level.
-	beganAtLevel3 bool
-
 	traffic  traffic
 	coverage coverage
 	parsed   map[string]invocation // by the words of the command line

@@ -153,8 +153,6 @@ type topic struct {
 	// isTiered is as it was then. wasTiered and wasCompacted stay true.
 	isTiered, wasTiered, wasCompacted bool
 	untieredAt                        time.Time
-	// lacksEpochs says that it was tiered below the newest format level, whose manifests alone have leader epochs.
-	lacksEpochs bool
 	// losses counts how often the end of one of its logs was given up.
 	losses int
 	// mayGo says that the operator has asked for its deletion.

@@ -86,7 +86,6 @@ func (h *history) reconcileTopic(s *site, im *metadata.Image, actual *metadata.T
 	before := t.retention
 	t.retention, t.isTiered = keepAll, actual.Tiered()
 	t.wasTiered, t.wasCompacted = t.wasTiered || t.isTiered, t.wasCompacted || actual.Compacts()
-	t.lacksEpochs = t.lacksEpochs || t.isTiered && im.Level < metadata.Level4
 	t.touched[tiering], t.touched[compaction] = t.wasTiered, t.wasCompacted
 	for _, n := range im.SortedNodes() {
 		on := actual.On(n.ID)

@@ -84,10 +84,7 @@ func (h *history) newSite(brokers int, hasStore bool) *site {
 	h.drawLimits(s)
 	h.sites = append(h.sites, s)
 	isOldFormat := h.has(upgrades) && len(h.sites) == 1
-	oldLevel := pick(h, []metadata.Level{
-		metadata.Level3, metadata.Level4, metadata.Level3, metadata.Level5,
-		metadata.Level3, metadata.Level4, metadata.Level3, metadata.Level6,
-	})
+	oldLevel := pick(h, []metadata.Level{metadata.Level1, metadata.Level3, metadata.Level5, metadata.Level6})
 	for i := range brokers {
 		config := h.newMachine(s).Config()
 		if s.racks != nil && i < len(s.racks) {
@@ -97,8 +94,7 @@ func (h *history) newSite(brokers int, hasStore bool) *site {
 			config.RemoteStore = store.Location // Later brokers learn it from the cluster.
 		}
 		if isOldFormat {
-			h.beganAtLevel3 = oldLevel == metadata.Level3
-			config.FormatLevel = int(oldLevel)
+			config.FormatLevel = int(oldLevel) // The cluster raises itself.
 		}
 	}
 	h.stage.Sayf("operator: %s has %d brokers in the racks %v", s.name, brokers, s.racks)

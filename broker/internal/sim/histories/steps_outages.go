@@ -165,9 +165,6 @@ func rollingRestart(h *history, s *site) bool {
 // recoverTopic lets the leader of a partition go on alone, loses it, and has a replica lead that was away.
 func recoverTopic(h *history, s *site) bool {
 	h.settle(s)
-	if s.Image().Level < metadata.Level4 {
-		finalize(h, s) // Below that level the replica of the old leader has to be moved by hand.
-	}
 	p := pick(h, xslices.Filter(s.partitions(), func(p partition) bool {
 		followers := xslices.Map(p.followers(), s.machineOf)
 		return len(followers) > 0 && s.keepsQuorum(followers...)
@@ -237,9 +234,6 @@ func recoverCluster(h *history, s *site) bool {
 // loseReplicas loses the machines of all replicas of a partition for ever, while the quorum lives. The operator has
 // the partition begin again, and then does what health advises.
 func loseReplicas(h *history, s *site) bool {
-	if s.Image().Level < metadata.Level4 {
-		return false
-	}
 	h.settle(s)
 	machinesOf := func(p *metadata.Partition) []*machine { return xslices.Map(p.Replicas, s.machineOf) }
 	p := pick(h, xslices.Filter(s.Image().SortedPartitions(), func(p *metadata.Partition) bool {

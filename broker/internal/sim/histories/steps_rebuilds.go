@@ -21,7 +21,7 @@ func stayDown(h *history, s *site) bool {
 		return true
 	}
 	m := pick(h, s.up())
-	if m == nil || !s.keepsQuorum(m) || s.Image().Level < metadata.Level7 {
+	if m == nil || !s.keepsQuorum(m) {
 		return false
 	}
 	h.may(s, line("cluster balancing %s --rebuild-after %v", pick(h, []string{"on", "joined"}), after)...)

@@ -15,7 +15,7 @@ func init() {
 		&step{"set-brokers", settings, 3, true, []string{"config set", "config unset", "log-level"}, setBrokers},
 		&step{"set-group", settings, 1, true, []string{"groups alter"}, setGroup},
 		&step{"set-retention", deletion, 3, true, []string{"topics alter"}, setRetention},
-		&step{"finalize", upgrades, 6, true, []string{"cluster upgrade finalize"}, finalize},
+		&step{"finalize", upgrades, 1, true, []string{"cluster upgrade finalize"}, finalize},
 	)
 }
 
@@ -145,10 +145,8 @@ func setRetention(h *history, s *site) bool {
 	return t != nil
 }
 
+// finalize finds nothing to do, since no level is above the lowest that is served.
 func finalize(h *history, s *site) bool {
-	if s.Image().Level == metadata.LevelNewest {
-		return false
-	}
 	h.must(s, "cluster", "upgrade", "finalize")
 	return true
 }

@@ -123,7 +123,7 @@ func loseStore(h *history, s *site) bool {
 
 // restoreFromStore loses a cluster, and brings its tiered topics back in a new one. They owe what had been uploaded.
 func restoreFromStore(h *history, s *site) bool {
-	if s.store == nil || s.Image().Level < metadata.Level4 {
+	if s.store == nil {
 		return false
 	}
 	h.settle(s)

@@ -37,7 +37,7 @@ func (h *history) create(s *site, name string, build func() *topic, words []stri
 			return lacking(s.topicNamed(name) != nil)
 		})
 	}
-	// Below format level 5, no broker is ready on slow links.
+	// On slow links it may take longer until a broker is ready.
 	isUnseen := o.isDone() && s.topicNamed(name) == nil
 	if isUnseen {
 		s.expected[name] = func() *topic {

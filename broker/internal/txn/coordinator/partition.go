@@ -34,13 +34,6 @@ func newPartition(c *Coordinator, m *machine) *partition {
 	return &partition{owner: c, machine: m, state: txn.New(c.cfg.Limits), waiting: map[txn.ID][]waiter{}}
 }
 
-// followLevel lets the state write what the cluster's format level allows.
-func (p *partition) followLevel() {
-	if p.owner.cfg.Control.Image().Level >= metadata.Level7 {
-		p.state.KeepTopicIDs()
-	}
-}
-
 // carryOut appends, and has markers written once that is committed.
 func (p *partition) carryOut(out txn.Output, w statemachine.Writer) {
 	w.Write(out.Records)
@@ -115,7 +108,6 @@ func (p *partition) Replay(h record.Header, r record.Rec) error {
 
 // Loaded implements statemachine.Machine. The coordinator before may have written some of the markers.
 func (p *partition) Loaded(now time.Time, w statemachine.Writer) {
-	p.followLevel()
 	w.Write(p.state.RetireStale(now))
 	for _, e := range p.state.Endings() {
 		p.endOnceCommitted(e, w)

@@ -36,7 +36,6 @@ func (c *Coordinator) attempt(r request, fresh model.ProducerID) {
 		limits := c.limits()
 		err = m.Do(func(p *partition, now time.Time, w statemachine.Writer) {
 			p.state.SetLimits(limits)
-			p.followLevel()
 			p.attempt(r, fresh, now, w)
 		})
 	}

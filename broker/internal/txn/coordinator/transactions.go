@@ -138,9 +138,6 @@ func (c *Coordinator) measure(now time.Time) {
 
 // TransactionCoordinator implements kafka.Transactions.
 func (c *Coordinator) TransactionCoordinator(ctx context.Context, id txn.ID) (model.NodeID, error) {
-	if err := c.cfg.Control.Image().Needs(metadata.Level2, "transactions"); err != nil {
-		return model.NoNode, err
-	}
 	return c.host.Leader(ctx, string(id))
 }
 

@@ -10,16 +10,8 @@ import (
 	"github.com/ister-mq/ister/admin/client"
 )
 
-// levelOfBrokerConfig is the format level from which a cluster has dynamic broker settings.
-const levelOfBrokerConfig = 3
-
-// clusterConfig returns the settings that are set for all brokers. It is empty below levelOfBrokerConfig, where the
-// controller may not know the call.
+// clusterConfig returns the settings that are set for all brokers.
 func (o Options) clusterConfig(ctx context.Context) (*adminv1.GetBrokerConfigResponse, error) {
-	upgrade, err := o.Admin.Cluster.GetUpgrade(ctx, &adminv1.GetUpgradeRequest{})
-	if err != nil || upgrade.GetLevel() < levelOfBrokerConfig {
-		return nil, err
-	}
 	return o.Admin.BrokerConfig.GetBrokerConfig(ctx, &adminv1.GetBrokerConfigRequest{})
 }
 

@@ -114,7 +114,7 @@ func (o Options) copyCluster(ctx context.Context, m *Manifest, topics []string,
 	have map[string][]chunk) (Created, error) {
 	c := o.cluster()
 	// A broker that waits to be added answers GetStatus too, without a cluster id. This call passes it over.
-	upgrade, err := o.Admin.Cluster.GetUpgrade(ctx, &adminv1.GetUpgradeRequest{})
+	_, err := o.Admin.Cluster.GetUpgrade(ctx, &adminv1.GetUpgradeRequest{})
 	isSalvage := client.IsReason(err, "NO_CONTROLLER") && o.WithoutQuorum
 	if err != nil && !isSalvage {
 		return Created{}, err
@@ -159,10 +159,8 @@ func (o Options) copyCluster(ctx context.Context, m *Manifest, topics []string,
 	if _, err := o.dropDeleted(ctx, m); err != nil {
 		return Created{}, err
 	}
-	if upgrade.GetLevel() >= levelOfSchemas {
-		if err := o.saveSchemas(ctx, m); err != nil {
-			return Created{}, err
-		}
+	if err := o.saveSchemas(ctx, m); err != nil {
+		return Created{}, err
 	}
 	before, err := findEarlier(ctx, o.Store, have, m.Topics)
 	if err != nil {

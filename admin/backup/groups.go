@@ -115,13 +115,11 @@ func partitionsByName(topics []Topic) map[string][]Partition {
 	return out
 }
 
-// commit puts groups where they were, and names those that a broker of the release before refused because they have
-// members. All of their positions must be within the topics.
-func (c *cluster) commit(ctx context.Context, groups []Group, topics []Topic) (busy []string, _ error) {
+// commit puts groups where they were. All of their positions must be within the topics.
+func (c *cluster) commit(ctx context.Context, groups []Group, topics []Topic) error {
 	partitions := partitionsByName(topics)
-	isBusy := make([]bool, len(groups))
 	var todo []func(context.Context) error
-	for i, g := range groups {
+	for _, g := range groups {
 		var offsets kadm.Offsets
 		for _, p := range g.Offsets {
 			at := min(p.Offset, partitions[p.Topic][p.Partition].End) // A group beyond the end would skip new records.
@@ -131,21 +129,13 @@ func (c *cluster) commit(ctx context.Context, groups []Group, topics []Topic) (b
 			switch err := c.setOffsets(ctx, g, offsets); {
 			case ctx.Err() != nil:
 				return context.Cause(ctx)
-			case errors.Is(err, kerr.UnknownMemberID), errors.Is(err, kerr.NonEmptyGroup):
-				isBusy[i] = true
 			case err != nil:
 				return fmt.Errorf("restore the offsets of group %s: %w", text.Show(g.Name), err)
 			}
 			return nil
 		})
 	}
-	err := together(ctx, requestsAtOnce, todo)
-	for i, g := range groups {
-		if isBusy[i] {
-			busy = append(busy, g.Name)
-		}
-	}
-	return busy, err
+	return together(ctx, requestsAtOnce, todo)
 }
 
 func (c *cluster) setOffsets(ctx context.Context, g Group, offsets kadm.Offsets) error {

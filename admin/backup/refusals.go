@@ -7,8 +7,6 @@ import (
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/client"
 	"github.com/ister-mq/ister/internal/leaf/plural"
-	"github.com/ister-mq/ister/internal/leaf/text"
-	"github.com/ister-mq/ister/internal/leaf/xslices"
 )
 
 // The reasons that this package gives beside those of the cluster.
@@ -130,16 +128,6 @@ func occupiedTopics(topics []string) error {
 func nameTaken(aside, topic string) error {
 	return exists(aside, fmt.Sprintf("topic %s exists, and is needed for the records of %s", aside, topic),
 		"delete it, and run the command again")
-}
-
-func busyGroups(groups []string) error {
-	shown := xslices.Map(groups, text.Show)
-	return &client.Refusal{
-		Kind: adminv1.Refusal_PRECONDITION, Reason: "GROUP_NOT_EMPTY", Subject: shown[0],
-		Message: "the topics stay closed, because these groups have members and a coordinator of an older release, " +
-			"which cannot set their offsets meanwhile: " + someOf(shown),
-		Advice: "stop their members or upgrade the brokers, and run the command again",
-	}
 }
 
 func differs(topic, got, expected string) error {

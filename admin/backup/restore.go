@@ -40,8 +40,6 @@ type Restored struct {
 	Backup string          `json:"backup"`
 	Topics []RestoredTopic `json:"topics"`
 	Groups int             `json:"groups"`
-	// Busy groups have members, and brokers of a release that cannot set their offsets meanwhile. The restore fails then.
-	Busy []string `json:"busy_groups,omitempty"`
 	// Occupied are the topics that did not come back, because another topic with records has their name.
 	Occupied []string        `json:"occupied_topics,omitempty"`
 	Access   *AccessRestored `json:"access,omitempty"`
@@ -97,7 +95,7 @@ func Restore(ctx context.Context, o Options, m *Manifest, what What) (Restored, 
 		return Restored{}, err
 	}
 	if err := r.run(ctx); err != nil {
-		return Restored{Busy: r.busy, Access: r.access}, err
+		return Restored{Access: r.access}, err
 	}
 	out := r.result()
 	if len(out.Occupied) > 0 {
@@ -129,7 +127,6 @@ type restore struct {
 
 	targets []*target
 	access  *AccessRestored
-	busy    []string
 	schemas int
 	// configLeftOut becomes Restored.ConfigLeftOut.
 	configLeftOut []string
@@ -246,14 +243,11 @@ func (r *restore) createTopics(ctx context.Context) error {
 	return nil
 }
 
-func (r *restore) setPositions(ctx context.Context) (err error) {
+func (r *restore) setPositions(ctx context.Context) error {
 	if plantForgetsGroups && slices.ContainsFunc(r.targets, func(t *target) bool { return t.found == begun }) {
 		return nil
 	}
-	if r.busy, err = r.cluster.commit(ctx, r.groups(), topicsOf(r.pending())); err == nil && len(r.busy) > 0 {
-		return busyGroups(r.busy)
-	}
-	return err
+	return r.cluster.commit(ctx, r.groups(), topicsOf(r.pending()))
 }
 
 // writeTopics brings back every partition, some at a time.

@@ -19,9 +19,6 @@ import (
 	"github.com/ister-mq/ister/internal/schema"
 )
 
-// levelOfSchemas is the format level from which a cluster has a schema registry.
-const levelOfSchemas = 3
-
 // saveSchemas must run after the backup has fixed its log end offsets, so that it saves the schema of every record.
 func (o Options) saveSchemas(ctx context.Context, m *Manifest) error {
 	all, err := o.Admin.Schemas().Export(ctx)
@@ -216,10 +213,7 @@ func (r *restore) reserveIDs(ctx context.Context, survey *idSurvey) error {
 	if survey.highest == 0 || survey.hereNext >= next {
 		return nil
 	}
-	upgrade, err := r.Admin.Cluster.GetUpgrade(ctx, &adminv1.GetUpgradeRequest{})
-	if err == nil && upgrade.GetLevel() >= levelOfSchemas {
-		_, err = r.Admin.Schemas().Import(ctx, client.SchemaExport{NextID: next}, r.what.DryRun)
-	}
+	_, err := r.Admin.Schemas().Import(ctx, client.SchemaExport{NextID: next}, r.what.DryRun)
 	if err != nil && !r.what.WithoutSchemas { // That flag is the way past a registry that fails or is not allowed.
 		return fmt.Errorf("reserve the schema ids in the records, or restore with --without-schemas: %w", err)
 	}

@@ -191,10 +191,6 @@ func (r *restore) create(ctx context.Context, t Topic) (*adminv1.Topic, error) {
 			made, err = r.Admin.Topics.CreateTopic(ctx, request)
 		}
 	}
-	if client.IsReason(err, "INVALID_REPLICATION_FACTOR") { // from a controller of the release before
-		request.ReplicationFactor = 0
-		made, err = r.Admin.Topics.CreateTopic(ctx, request)
-	}
 	if err != nil {
 		return nil, fmt.Errorf("create topic %s: %w", t.Name, err)
 	}

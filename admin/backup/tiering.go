@@ -38,7 +38,7 @@ func (r *restore) planTiering(ctx context.Context, topics []Topic) error {
 	return nil
 }
 
-// withoutTiering removes the settings of tiered storage, which a cluster of an older format level does not know.
+// withoutTiering removes the settings of tiered storage.
 func withoutTiering(config map[string]string) {
 	maps.DeleteFunc(config, func(name, _ string) bool {
 		return strings.HasPrefix(name, "remote.") || strings.HasPrefix(name, "local.retention.")

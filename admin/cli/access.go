@@ -136,25 +136,12 @@ func ruleResource(r *adminv1.Rule) string {
 }
 
 // changeRules is the request for the rule of a command with --literal.
-func (c *call) changeRules(rule *adminv1.Rule, isLiteral bool) (*adminv1.ChangeRulesRequest, error) {
+func changeRules(rule *adminv1.Rule, isLiteral bool) *adminv1.ChangeRulesRequest {
 	if isLiteral {
 		rule.Literal = &isLiteral
 	}
-	if isLiteral && strings.HasSuffix(rule.GetResource(), "*") {
-		upgrade, err := c.Cluster.GetUpgrade(c.context, &adminv1.GetUpgradeRequest{})
-		if err != nil {
-			return nil, err
-		}
-		if upgrade.GetCommonLevel() < levelOfLiterals {
-			return nil, c.misuse("--literal: a broker of an earlier release would take the * for a wildcard",
-				"upgrade all brokers first, or use kafka-acls")
-		}
-	}
-	return &adminv1.ChangeRulesRequest{IsTyped: !isLiteral}, nil
+	return &adminv1.ChangeRulesRequest{IsTyped: !isLiteral}
 }
-
-// levelOfLiterals is read by the brokers that know Rule.Literal.
-const levelOfLiterals = 4
 
 const literalHelp = "take the names letter by letter: a * at the end of one is no wildcard"
 
@@ -197,10 +184,7 @@ func (a *app) aclsAddCommand(effect, short string) *cobra.Command {
 		Args:    arguments("USER ACTION RESOURCE", "anna read topic:orders"),
 		RunE: a.run(func(c *call) error {
 			rule.Principal, rule.Action, rule.Resource = c.args[0], c.args[1], c.args[2]
-			request, err := c.changeRules(rule, isLiteral)
-			if err != nil {
-				return err
-			}
+			request := changeRules(rule, isLiteral)
 			request.Add = append(request.Add, rule)
 			return show(c, c.Access.ChangeRules, request,
 				func(w io.Writer, r *adminv1.ChangeRulesResponse) {
@@ -224,10 +208,7 @@ func (a *app) aclsRemoveCommand() *cobra.Command {
 		Args: arguments("allow|deny USER ACTION RESOURCE", "allow anna read topic:orders"),
 		RunE: a.run(func(c *call) error {
 			rule.Effect, rule.Principal, rule.Action, rule.Resource = c.args[0], c.args[1], c.args[2], c.args[3]
-			request, err := c.changeRules(rule, isLiteral)
-			if err != nil {
-				return err
-			}
+			request := changeRules(rule, isLiteral)
 			request.Remove = append(request.Remove, rule)
 			return show(c, c.Access.ChangeRules, request,
 				func(w io.Writer, r *adminv1.ChangeRulesResponse) {

@@ -1,8 +1,6 @@
 package cli
 
 import (
-	"strings"
-
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -10,7 +8,6 @@ import (
 	"github.com/ister-mq/ister/admin/client"
 	"github.com/ister-mq/ister/internal/kafkalogin"
 	"github.com/ister-mq/ister/internal/leaf/flagname"
-	"github.com/ister-mq/ister/internal/leaf/names"
 	"github.com/ister-mq/ister/internal/leaf/userinput"
 )
 
@@ -55,13 +52,6 @@ func (c *call) target(name string) (target, error) {
 		return out, err
 	}
 	found, err := c.Topics.DescribeTopic(c.context, &adminv1.DescribeTopicRequest{Name: name})
-	if client.IsReason(err, "TOPIC_NOT_FOUND") && !names.IsFull(name) && strings.Contains(name, ".") {
-		// Brokers of earlier releases look for a Kafka name only in the default namespace.
-		full := names.OfKafka(name, func(string) bool { return true })
-		if other, otherErr := c.Topics.DescribeTopic(c.context, &adminv1.DescribeTopicRequest{Name: full.String()}); otherErr == nil {
-			found, err = other, nil
-		}
-	}
 	out.topic = found.GetTopic()
 	return out, err
 }

@@ -8,7 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"connectrpc.com/connect"
 	"github.com/spf13/cobra"
 
 	"github.com/ister-mq/ister/admin/adminv1"
@@ -30,24 +29,6 @@ func (a *app) storeCommand() *cobra.Command {
 A LOCATION is a directory or s3://BUCKET/PREFIX, as the brokers reach it and with their
 credentials. Without one, the cluster's own store is meant.`,
 		a.storeListCommand(), a.storeRestoreCommand(), a.storePurgeCommand(), a.storeReplaceCommand())
-}
-
-// runOnStore is run for commands of the store service, which older brokers do not have.
-func (a *app) runOnStore(do func(*call) error) func(*cobra.Command, []string) error {
-	return a.run(func(c *call) error {
-		err := do(c)
-		if connect.CodeOf(err) != connect.CodeUnimplemented {
-			return err
-		}
-		if _, statusErr := c.Cluster.GetStatus(c.context, &adminv1.GetStatusRequest{}); statusErr != nil {
-			return err // It is no broker at all.
-		}
-		return &client.Refusal{
-			Kind: adminv1.Refusal_PRECONDITION, Reason: adminv1.Reason_FORMAT_LEVEL_NOT_READ_BY_ALL.String(),
-			Subject: "store", Message: "the broker or its controller runs an older release, without the store commands",
-			Advice: "upgrade every broker to this build, and run `ister admin cluster upgrade finalize`",
-		}
-	})
 }
 
 func (c *call) storeService() adminv1connect.StoreServiceClient {
@@ -77,7 +58,7 @@ func (a *app) storeListCommand() *cobra.Command {
 "store restore --dry-run" says which offsets it has of them.`,
 		Example: "  ister admin store list\n  ister admin store list " + storeExample,
 		Args:    optionalArgument("LOCATION"),
-		RunE: a.runOnStore(func(c *call) error {
+		RunE: a.run(func(c *call) error {
 			r, err := c.listStore()
 			if err != nil {
 				return err
@@ -133,7 +114,7 @@ Topics that the cluster has already are left alone, so the command can be repeat
 			"  ister admin store restore " + storeExample + "\n" +
 			"  ister admin store restore --topic orders --as orders-restored",
 		Args: optionalArgument("LOCATION"),
-		RunE: a.runOnStore(func(c *call) error { return c.restoreFromStore(o) }),
+		RunE: a.run(func(c *call) error { return c.restoreFromStore(o) }),
 	}
 	c.Flags().StringSliceVar(&o.topics, "topic", nil, "only this topic, by name or id; can be repeated (default: all)")
 	c.Flags().StringVar(&o.as, "as", "", "another name for the one topic that is restored")
@@ -288,7 +269,7 @@ was left out of a restore, or is newer than a restored snapshot. Its records are
 "store list" shows the ids.`,
 		Example: "  ister admin store purge " + storedIDExample + " --dry-run",
 		Args:    oneArgument("ID", storedIDExample),
-		RunE: a.runOnStore(func(c *call) error {
+		RunE: a.run(func(c *call) error {
 			request.Id = c.args[0]
 			r, err := c.storeService().PurgeStoredTopic(c.context, &request)
 			if err != nil {
@@ -320,7 +301,7 @@ To move a store that is not lost, stop the brokers, copy it, and give them the n
 		Example: "  ister admin store replace " + storeExample + " --dry-run\n" +
 			"  ister admin store replace " + storeExample + " --accept-data-loss",
 		Args: oneArgument("LOCATION", storeExample),
-		RunE: a.runOnStore(func(c *call) (err error) {
+		RunE: a.run(func(c *call) (err error) {
 			if request.Location, err = absoluteLocation(c.args[0]); err != nil {
 				return err
 			}

@@ -18,9 +18,9 @@ import (
 	"github.com/ister-mq/ister/internal/leaf/sleep"
 )
 
-// Every change carries a request id. A cluster at format level 6 keeps the result under that id, so a change whose
-// outcome is unknown can be repeated (decision 98). Any other cluster ignores the id and would do the change again.
-// So the client asks which kind it has before it repeats, and never on the way of a call that gets its answer.
+// Every change carries a request id. A cluster keeps the result under that id, so a change whose outcome is unknown can
+// be repeated (decision 98). The setup kafka serves this API too, but ignores the id and would do the change again. So
+// the client asks which kind it has before it repeats, and never on the way of a call that gets its answer.
 
 // The headers of that protocol; docs/operate/admin-api.md describes them.
 const (

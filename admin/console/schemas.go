@@ -23,14 +23,10 @@ const (
 	subjectsMax = 100
 	// schemaChangeMax bounds the body of a change. JSON may double the text of a schema.
 	schemaChangeMax = 2*schema.TextMaxBytes + 64<<10
-	// registryLevel is the format level from which a cluster has a schema registry.
-	registryLevel = 3
 )
 
 // subjectList answers GET /ui/schemas?search=orders.
 type subjectList struct {
-	// FormatLevel is set if the registry is off, because the cluster's level is too low.
-	FormatLevel int32 `json:"format_level,omitempty"`
 	// Address is the --schema-registry-addr of this broker: "" if it has none, and null if the caller may not know.
 	Address       *string      `json:"address"`
 	Compatibility string       `json:"compatibility"`
@@ -172,14 +168,7 @@ func listSubjects(ctx context.Context, admin *client.Client, search string) (sub
 	if err != nil {
 		return out, err
 	}
-	// The next two calls only add remarks to the page, which also works for a caller who may not make them.
-	if len(all) == 0 {
-		upgrade, err := admin.Cluster.GetUpgrade(ctx, &adminv1.GetUpgradeRequest{})
-		if err == nil && upgrade.GetLevel() < registryLevel {
-			out.FormatLevel = upgrade.GetLevel()
-			return out, nil
-		}
-	}
+	// This call only adds a remark to the page, which also works for a caller who may not make it.
 	settings, _ := admin.Cluster.GetSettings(ctx, &adminv1.GetSettingsRequest{})
 	for _, s := range settings.GetSettings() {
 		if s.GetName() == "schema-registry-addr" {

@@ -2,7 +2,6 @@ package health
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"sync"
 	"time"
@@ -57,7 +56,7 @@ func (n *Node) examine(ctx context.Context, as client.Options) {
 	bounded, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
 	n.Check, err = admin.Health.CheckBroker(bounded, &adminv1.CheckBrokerRequest{})
-	if err != nil && !errors.As(err, new(*client.NotAdmin)) { // An older release lacks the method.
+	if err != nil {
 		n.CheckErr = err.Error()
 	}
 	if !n.Status.GetReady() {

@@ -52,7 +52,7 @@ type Node struct {
 	// ClockAhead is its clock's lead over this machine's, to about a second; nil
 	// when not known.
 	ClockAhead *time.Duration
-	// Check is what it finds in itself. It is nil for a broker that is fenced or of an older release, and with CheckErr.
+	// Check is what it finds in itself. It is nil for a broker that is fenced, and with CheckErr.
 	Check    *adminv1.CheckBrokerResponse
 	CheckErr string
 	// Reaches has those of its listeners that were probed.
@@ -152,9 +152,6 @@ func (f *Facts) ask(ctx context.Context, admin *client.Client) {
 	})
 	ask("access", func() error {
 		a, err := admin.Access.GetAccess(ctx, &adminv1.GetAccessRequest{Check: true})
-		if errors.As(err, new(*client.NotAdmin)) { // a release without ACLs
-			return nil
-		}
 		f.Access = a.GetFindings()
 		return err
 	})

@@ -1,7 +1,6 @@
 package health
 
 import (
-	"fmt"
 	"slices"
 
 	"github.com/ister-mq/ister/admin/adminv1"
@@ -20,7 +19,7 @@ var severities = map[adminv1.Finding_Severity]Severity{
 
 // selfChecks passes on what the brokers find in themselves, also under codes that this release does not know.
 func (j *judge) selfChecks() string {
-	checked, older := 0, 0
+	checked := 0
 	for _, n := range j.facts.Nodes {
 		switch {
 		case n.CheckErr != "":
@@ -28,19 +27,13 @@ func (j *judge) selfChecks() string {
 				"%s did not check itself: %s", broker(n.ID), n.CheckErr)
 		case n.Check != nil:
 			checked++
-		case n.Status != nil && !j.facts.isFenced(n.ID):
-			older++
 		}
 		j.forked(n)
 		for _, f := range n.Check.GetFindings() {
 			j.passOn(n, f)
 		}
 	}
-	says := "made by " + plural.Count(checked, "broker")
-	if older > 0 {
-		says += fmt.Sprintf("; not known of %d of an older release", older)
-	}
-	return says
+	return "made by " + plural.Count(checked, "broker")
 }
 
 // forked reads a metric, since a forked broker is soon fenced, and then not asked to check itself.

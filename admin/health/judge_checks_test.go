@@ -2,7 +2,6 @@ package health
 
 import (
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -55,14 +54,9 @@ func TestAHungDiskIsNotBlamedOnTheVoters(t *testing.T) {
 	}
 }
 
-func TestAnOlderBrokerIsNoAlarmAndASilentOneIsNotFine(t *testing.T) {
+func TestASilentBrokerIsNotFine(t *testing.T) {
 	f := checked()
 	f.Nodes[0].Check = nil
-	r := Judge(f)
-	at := slices.IndexFunc(r.Checks, func(c Check) bool { return c.Name == "self-checks" })
-	if r.Status != Healthy || !strings.Contains(r.Checks[at].Says, "not known of 1") {
-		t.Errorf("%s, %+v", r.Status, r.Checks[at])
-	}
 	f.Nodes[0].CheckErr = "no answer in time"
 	if r := Judge(f); r.Status != NotKnown {
 		t.Errorf("%s with %v", r.Status, codes(r))

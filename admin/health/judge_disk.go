@@ -106,9 +106,6 @@ func fillOf(n Node) room.Fill {
 // makeRoom is the advice for a disk that is full or fills. More are further steps that lose nothing.
 func makeRoom(n Node, more ...advice.Step) advice.Advice {
 	steps := advice.Steps(n.Check.GetDisk().GetSteps())
-	if n.Check == nil && n.Status.GetRemoteStore().GetTieredTopics() > 0 { // An older broker does not name the topics.
-		steps = append(steps, advice.Say("give tiered topics a shorter local.retention.ms, which loses nothing"))
-	}
 	steps = append(steps, advice.Do(advice.FreeDisk, "free disk space"))
 	steps = append(steps, advice.Do(advice.AddBroker, ", or add a broker"))
 	steps = append(steps, more...)

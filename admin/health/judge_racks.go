@@ -24,12 +24,7 @@ func (j *judge) racks() string {
 				"%s has no rack, and others have one", broker(b.GetBrokerId()))
 		}
 	}
-	switch {
-	case j.facts.Balance == nil: // told as NOT_READ
-		return "not known"
-	case j.facts.RackSpread == nil:
-		j.found(Info, "RACKS_NOT_JUDGED", object{name: "racks"}, "upgrade the brokers",
-			"the controller is of a release that neither checks nor repairs rack awareness")
+	if j.facts.RackSpread == nil { // told as NOT_READ
 		return "not known"
 	}
 	found := j.facts.RackSpread.GetFindings()

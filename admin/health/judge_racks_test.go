@@ -43,9 +43,6 @@ func TestFindingsOnScalingSayWhatHelps(t *testing.T) {
 		"a broker has no rack": {
 			func(f *Facts) { inRacks(f); f.Brokers[1].Rack = "" }, Healthy, "BROKER_WITHOUT_RACK", "--rack",
 		},
-		"the controller is older": {
-			func(f *Facts) { inRacks(f); f.RackSpread = nil }, Healthy, "RACKS_NOT_JUDGED", "upgrade",
-		},
 		"a seed waits": {
 			waitingFor("waits for the other seed nodes", "no seed node answers at h5:2"),
 			Healthy, "BROKER_WAITS", "h5:2",

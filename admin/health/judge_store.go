@@ -56,18 +56,7 @@ func (j *judge) store() string {
 		for _, t := range s.GetUnknownTopics() {
 			j.storeHasUnknown(t)
 		}
-		if damaged := int(s.GetDamagedPartitions()); len(s.GetDamage()) > 0 {
-			more += max(damaged-len(s.GetDamage()), 0)
-		} else if damaged > 0 { // An older broker gives only names.
-			steps := advice.Advice{
-				advice.Run("%s names the objects", "verify", "--topic", "NAME"),
-				advice.Do(advice.RestoreObjects, ": put them back"),
-				advice.Run(", or give the records up with %s", "topics", "delete-records").Losing(),
-			}
-			j.advise(Error, "STORE_DAMAGED", node(n.ID), steps,
-				"%s found objects of %s missing or damaged in the remote store, and deletes nothing local of them: %s",
-				broker(n.ID), plural.Count(damaged, "partition"), strings.Join(s.GetDamagedSample(), ", "))
-		}
+		more += max(int(s.GetDamagedPartitions())-len(s.GetDamage()), 0)
 	}
 	if more > 0 {
 		j.found(Error, "STORE_DAMAGED", object{name: "remote store"},

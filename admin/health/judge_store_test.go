@@ -32,8 +32,6 @@ func TestStoreFindings(t *testing.T) {
 		{away(wrapperspb.Int64(20e6)), Unhealthy, "STORE_AWAY", "lasts about 30 minutes"},
 		{&adminv1.RemoteStore{State: adminv1.RemoteStore_REFUSED, Advice: "mend it"},
 			Unhealthy, "STORE_REFUSED", "mend it"},
-		{&adminv1.RemoteStore{State: reached, DamagedPartitions: 1, DamagedSample: []string{"t/0"}},
-			Unhealthy, "STORE_DAMAGED", "t/0"},
 		{&adminv1.RemoteStore{State: adminv1.RemoteStore_REFUSED, IsMissing: true, Location: "s3://b?region=r"},
 			Unhealthy, "STORE_REFUSED", "`ister admin store replace 's3://b?region=r' --accept-data-loss`"},
 		{&adminv1.RemoteStore{State: reached,

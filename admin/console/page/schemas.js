@@ -2,7 +2,7 @@
 import { get, post } from "./api.js";
 import { may } from "./access.js";
 import { choice, commandLine, confirm, field, textArea } from "./dialog.js";
-import { button, element, link, named, number, pill, searchForm, table, visible, withCommands } from "./dom.js";
+import { button, element, link, named, number, pill, searchForm, table, visible } from "./dom.js";
 
 export const title = "Schemas";
 
@@ -27,10 +27,6 @@ const path = (subject, version) => "schemas/" + encodeURIComponent(subject) + (v
 
 export function view(state, data, subject) {
   if (subject) return detail(data);
-  if (data.format_level) {
-    return [element("h1", null, "Schemas"), element("div", { class: "card warning" }, element("h3", null, "The schema registry is off"),
-      element("p", null, withCommands(`It needs format level 3, and this cluster is at level ${data.format_level}. Upgrade every broker, and then run \`ister admin cluster upgrade finalize\`.`)))];
-  }
   return [
     element("div", { class: "title" }, element("h1", null, "Schemas"),
       state.access?.may_write !== false && button("Register a schema", "registerSchema", {}, "main"),

@@ -11,7 +11,6 @@ import (
 	"github.com/ister-mq/ister/broker/internal/dataapi"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
-	"github.com/ister-mq/ister/broker/internal/refusal"
 )
 
 // longPolls keep a follower from hearing of a deletion by chance.

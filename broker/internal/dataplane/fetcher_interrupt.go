@@ -3,7 +3,6 @@ package dataplane
 import (
 	"time"
 
-	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/peer"
 )
 

@@ -7,8 +7,6 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
-
-	"github.com/ister-mq/ister/admin/client"
 )
 
 const (

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/ister-mq/ister/admin/health"
-	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/internal/leaf/xslices"
 )
 

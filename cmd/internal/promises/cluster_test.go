@@ -35,7 +35,12 @@ func form(t *testing.T, binary string, level int) *cluster {
 	if level >= 3 {
 		options.Flags, options.Gateways.HTTP = []string{"--remote-store", t.TempDir()}, true
 	}
-	c := &cluster{Ister: must(rig.StartIster(t.Context(), options))(t), t: t, binary: binary}
+	return start(t, options)
+}
+
+func start(t *testing.T, options rig.Options) *cluster {
+	t.Helper()
+	c := &cluster{Ister: must(rig.StartIster(t.Context(), options))(t), t: t, binary: options.Binary}
 	t.Cleanup(func() {
 		c.Close()
 		if len(c.PIDs()) > 0 {
@@ -88,6 +93,14 @@ func (c *cluster) client(options ...kgo.Opt) *kgo.Client {
 
 // exchange ends the named brokers together, in order or by SIGKILL, and starts them with another binary.
 func (c *cluster) exchange(binary string, crash bool, names ...string) {
+	c.t.Helper()
+	c.end(crash, names...)
+	c.begin(binary, names...)
+	c.binary = binary
+	c.eventually("every replica is in sync", c.inSync)
+}
+
+func (c *cluster) end(crash bool, names ...string) {
 	t := c.t
 	t.Helper()
 	for _, name := range names {
@@ -97,14 +110,18 @@ func (c *cluster) exchange(binary string, crash bool, names ...string) {
 			must(c.Setup.Stop(t.Context(), name, patience))(t)
 		}
 	}
+}
+
+// begin starts brokers that have ended. It does not wait until they serve.
+func (c *cluster) begin(binary string, names ...string) {
+	t := c.t
+	t.Helper()
 	for _, name := range names {
 		check(t, c.Setup.(setups.Upgrader).Upgrade(t.Context(), name, binary))
 		if exit := must(c.Setup.Start(t.Context(), name))(t); exit != nil {
 			t.Fatalf("%s ended with %+v when %s opened its data", name, *exit, binary)
 		}
 	}
-	c.binary = binary
-	c.eventually("every replica is in sync", c.inSync)
 }
 
 func (c *cluster) eventually(what string, attempt func(context.Context) error) {

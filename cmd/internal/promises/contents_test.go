@@ -15,12 +15,15 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
+// century is a retention that no fixture outlives.
+const century = "retention.ms=3153600000000"
+
 // create makes one of everything that a format level can store.
 func (c *cluster) create(level int) {
 	c.t.Helper()
 	c.admin("namespaces create shop")
-	c.admin("topics create /shop/orders --partitions 3 --config segment.bytes=65536 --config retention.ms=864000000")
-	c.admin("topics create /default/stamped")
+	c.admin("topics create /shop/orders --partitions 3 --config segment.bytes=65536 --config " + century)
+	c.admin("topics create /default/stamped --config " + century)
 	c.admin("topics create /default/empty --partitions 2")
 	c.admin("topics create /default/gone")
 	c.admin("topics delete /default/gone")
@@ -29,7 +32,7 @@ func (c *cluster) create(level int) {
 	}
 	c.admin("topics alter stamped --config message.timestamp.type=LogAppendTime")
 	c.admin("topics create table --config cleanup.policy=compact --config segment.bytes=16384")
-	c.admin("topics create ledger --partitions 2")
+	c.admin("topics create ledger --partitions 2 --config " + century)
 	c.admin("topics add-partitions empty --partitions 4")
 	c.admin("users create anna --no-password --role admin")
 	c.admin("acls allow anna read topic:shop.orders")
@@ -44,8 +47,8 @@ func (c *cluster) create(level int) {
 		return
 	}
 	c.admin("topics create archive --partitions 2 --config remote.storage.enable=true --config segment.bytes=16384 " +
-		"--config local.retention.ms=1")
-	c.admin("config set num.partitions=2 log.retention.ms=900000000")
+		"--config local.retention.ms=1 --config " + century)
+	c.admin("config set num.partitions=2 log." + century)
 	c.admin("groups alter work --config share.key.ordering.enable=true")
 	c.eventually("the schema registry answers", func(context.Context) error {
 		_, err := c.try("schemas", "config", "orders-value", "--set", "FULL")
@@ -99,7 +102,7 @@ func (c *cluster) write(level, round int) {
 		var records []*kgo.Record
 		for i := range 90 {
 			value := make([]byte, 1000)
-			must(random.Read(value[:700]))(t)
+			must(random.Read(value[:40]))(t)
 			records = append(records, &kgo.Record{
 				Topic: "shop.orders", Partition: int32(i % 3), Key: fmt.Appendf(nil, "%d-%d", round, i), Value: value,
 				Headers: []kgo.RecordHeader{{Key: "round", Value: []byte{byte(round)}}, {Key: "null"}},

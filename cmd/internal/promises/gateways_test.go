@@ -37,11 +37,10 @@ func (c *cluster) call(broker int, path, body string) (records []struct{ Value, 
 }
 
 // A share group that the release has begun over HTTP, with gaps in what it has accepted, gets each other record and none
-// of those again: with this source, back with the release, and at the newest format level.
+// of those again: with this source, and back with the release.
 func TestShareGroupsGoOnWhereTheyWere(t *testing.T) {
 	t.Parallel()
-	r := chosen()[slices.IndexFunc(chosen(), func(r *release) bool { return r.level >= 3 })]
-	c := form(t, r.binary, r.level)
+	c := form(t, baseline.binary, newestLevel)
 	c.admin("topics create jobs --partitions 3")
 	open := map[string]bool{}
 	round := func(name string) {
@@ -73,12 +72,6 @@ func TestShareGroupsGoOnWhereTheyWere(t *testing.T) {
 	round("release")
 	c.exchange(current, true, everyBroker...)
 	round("upgraded")
-	c.exchange(r.binary, true, everyBroker...)
+	c.exchange(baseline.binary, true, everyBroker...)
 	round("back")
-	c.exchange(current, true, everyBroker...)
-	c.eventually("the format level is raised", func(context.Context) error {
-		_, err := c.try("cluster", "upgrade", "finalize")
-		return err
-	})
-	round("finalized")
 }

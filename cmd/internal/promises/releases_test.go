@@ -16,15 +16,12 @@ import (
 // release is a commit whose binary people have run.
 type release struct {
 	commit string
-	level  int // the newest format level that it writes
 	// The directory with its source, and its binary; both are set by TestMain.
 	source, binary string
 }
 
 // baseline is the last release, whose commit .ci/lib.sh names.
-var baseline = &release{level: 7}
-
-var releases = []*release{baseline}
+var baseline = &release{}
 
 // current is the binary of this source.
 var current string
@@ -101,11 +98,3 @@ func check(t *testing.T, err error) {
 		t.Fatal(err)
 	}
 }
-
-func eachRelease(t *testing.T, test func(*testing.T, *release)) {
-	for _, r := range releases {
-		t.Run(r.commit, func(t *testing.T) { test(t, r) })
-	}
-}
-
-func chosen() []*release { return releases }

@@ -143,6 +143,8 @@ func (l *local) pendingWork() string {
 	switch {
 	case l.offline != nil || l.log.Failed() != nil:
 		return "it is offline"
+	case l.awaitsAssignment:
+		return "it waits for the newest metadata"
 	case l.assigned == nil || l.assigned.Leader == self && !l.leads.Load() || l.log.LacksProducers():
 		return "it waits for its role"
 	case l.condition.state != metadata.CopyWhole || l.assigned.Impairment(self) != nil || l.marked.Load() || l.refused:

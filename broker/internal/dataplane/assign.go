@@ -18,7 +18,9 @@ func (r *reconciler) assign(im *metadata.Image, state *metadata.Partition, epoch
 	}
 	now := time.Now()
 	self, _ := p.control.Self()
-	l.own()
+	if !l.ownForAssignment() {
+		return
+	}
 	l.activate()
 	l.assigned, l.minISR = state, im.MinISR(state)
 	l.ledger.setRoute(l.assignedRoute(self))
@@ -112,4 +114,35 @@ func (r *reconciler) assign(im *metadata.Image, state *metadata.Partition, epoch
 	if change.NewEpoch {
 		p.log(telemetry.BecameFollower{Partition: l.id, Epoch: state.LeaderEpoch, Leader: state.Leader})
 	}
+}
+
+// ownForAssignment is own for the reconciler, for which all other replicas of the node wait. It gives up, and returns
+// without the lock, once a change of the log counts as hung. The replica then keeps its assignment, as it would while
+// the reconciler waited, and is assigned again when the change ends.
+func (l *local) ownForAssignment() (isOwned bool) {
+	p := l.plane
+	l.mu.Lock()
+	for l.changing != nil {
+		if p.awake.Between(l.began, time.Now()) > p.cfg.stallAfter() {
+			l.awaitsAssignment = true
+			l.mu.Unlock()
+			return false
+		}
+		ended := l.changing
+		l.mu.Unlock()
+		select {
+		case <-ended:
+		case <-time.After(tickInterval):
+		}
+		l.mu.Lock()
+	}
+	l.awaitsAssignment = false
+	return true
+}
+
+// isElected reports that the newest image has this node as the leader, whatever role the replica has.
+func (l *local) isElected() bool {
+	self, _ := l.plane.control.Self()
+	state := l.plane.control.Image().Partition(l.id)
+	return state != nil && state.Leader == self
 }

@@ -86,6 +86,8 @@ func (l *local) compareWith(state *metadata.Partition, s *settings, epochs map[m
 	}
 	defer l.mu.Unlock()
 	switch {
+	case l.awaitsAssignment:
+		return ""
 	case l.assigned != state:
 		return "has missed a change of its partition"
 	case !reflect.DeepEqual(l.settings.Load(), s):

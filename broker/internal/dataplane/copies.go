@@ -221,7 +221,7 @@ func (l *local) noteStall(now time.Time) bool {
 	known := l.condition.state == metadata.CopyStalled
 	late := l.flushing && l.plane.awake.Between(l.askedAt, now) > l.plane.cfg.stallAfter() ||
 		l.changing != nil && l.plane.awake.Between(l.began, now) > l.plane.cfg.stallAfter()
-	stalled := l.refused || late && (known || l.leads.Load())
+	stalled := l.refused || late && (known || l.leads.Load() || l.awaitsAssignment && l.isElected())
 	switch {
 	case l.dropped || l.offline != nil:
 		return false

@@ -28,6 +28,8 @@
 //   - A leader deletes records only when no other replica can come to lead with them.
 //   - A partition that cannot commit holds no admitted bytes that another partition needs.
 //   - A fetcher waits for no change of a log, and tells no position of a log that it is about to cut.
+//   - A hung change of one log delays the roles of other replicas only until it counts as a stall, unless that log is
+//     to be given up.
 //   - A fault of one log takes one replica offline. A full disk takes none.
 //   - An idle replica does not change: whoever changes a replica activates it before releasing its lock.
 //   - Lock order: Plane.mu, local.mu, then session.mu, gathering.mu, Admitter.mu, or lanes.mu and fetcher.mu;

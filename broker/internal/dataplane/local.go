@@ -56,8 +56,10 @@ type local struct {
 	mu       sync.Mutex    // guards everything below
 	changing chan struct{} // closed when the change of the log that is under way ends; nil: none is
 	began    time.Time     // when that change did
-	replica  *replica.Replica
-	log      *segment.Log
+	// awaitsAssignment says that assigned may be out of date, since a change hung; see ownForAssignment.
+	awaitsAssignment bool
+	replica          *replica.Replica
+	log              *segment.Log
 	// offline is why this replica serves nothing; nil while it works. A fault
 	// stays until the node restarts, want of room or of file handles until there are some.
 	offline error
@@ -158,6 +160,9 @@ func (l *local) change(change func() error) error {
 	l.mu.Lock()
 	l.changing = nil
 	close(ended)
+	if l.awaitsAssignment {
+		l.plane.reconciler.revisit(l)
+	}
 	return err
 }
 

@@ -63,6 +63,7 @@
 //	vacancy.go          an election at once when the controller's process is gone
 //	reconcile.go        operations, healing and unfinished membership
 //	preference.go       handing leadership back to preferred leaders
+//	blocked.go          replacing leaders that are stalled or isolated, and probing the links between replicas
 //	upkeep.go           what that loop keeps between its rounds
 //	balancing.go        rebalances that the controller begins when nodes have become uneven
 //	share.go            the rebalance for nodes that have joined

@@ -86,7 +86,7 @@ func (term *controllerTerm) reachedFrom(ctx context.Context, node model.NodeID) 
 		}
 		asked++
 		go func() { // ends with its time-out at the latest
-			nodes, err := term.askReachable(ctx, one.Node, []model.NodeID{node})
+			nodes, err := term.askReachable(ctx, one.Node, reachableNodes{Nodes: []model.NodeID{node}}, 2*reachTimeout)
 			answers <- answer{one.Node, err == nil, slices.Contains(nodes, node)}
 		}()
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/peer"
 	"github.com/ister-mq/ister/broker/internal/refusal"
+	"github.com/ister-mq/ister/internal/leaf/xslices"
 )
 
 // A node that cannot talk to the controller is fenced, also when everybody else can talk
@@ -27,12 +28,25 @@ const (
 // reachableNodes is the question which of some nodes can be reached, and its answer.
 type reachableNodes struct {
 	Nodes []model.NodeID `json:"nodes"`
+	// OrCopying also counts the nodes from which a fetch response is arriving. Such a response can fill a thin link for
+	// longer than a new connection may take.
+	OrCopying bool `json:"or_copying,omitempty"`
 }
 
 // handleReachable tells which nodes this one can connect to.
 func (p *Plane) handleReachable(ctx context.Context, _ peer.Identity, question reachableNodes) (any, error) {
-	slices.Sort(question.Nodes)
-	return reachableNodes{p.reachable(ctx, slices.Compact(question.Nodes))}, nil
+	return reachableNodes{Nodes: p.answerReachable(ctx, question)}, nil
+}
+
+func (p *Plane) answerReachable(ctx context.Context, question reachableNodes) []model.NodeID {
+	nodes := slices.Compact(slices.Sorted(slices.Values(question.Nodes)))
+	reached := p.reachable(ctx, nodes)
+	if !question.OrCopying || p.cfg.IsCopyingFrom == nil {
+		return reached
+	}
+	return xslices.Filter(nodes, func(node model.NodeID) bool {
+		return slices.Contains(reached, node) || p.cfg.IsCopyingFrom(node)
+	})
 }
 
 // reachable connects to nodes and returns those that answer.
@@ -140,22 +154,24 @@ func (term *controllerTerm) reachableFrom(ctx context.Context, node model.NodeID
 	if len(nodes) == 0 {
 		return nil
 	}
-	reached, _ := term.askReachable(ctx, node, nodes)
+	reached, _ := term.askReachable(ctx, node, reachableNodes{Nodes: nodes}, 2*reachTimeout)
 	return reached
 }
 
 // askReachable asks a node, which may be this one, which of some nodes it reaches.
-func (term *controllerTerm) askReachable(ctx context.Context, node model.NodeID, nodes []model.NodeID) ([]model.NodeID, error) {
+func (term *controllerTerm) askReachable(
+	ctx context.Context, node model.NodeID, question reachableNodes, timeout time.Duration,
+) ([]model.NodeID, error) {
 	if node == term.self {
-		return term.plane.reachable(ctx, nodes), nil
+		return term.plane.answerReachable(ctx, question), nil
 	}
 	to, ok := term.plane.target(node)
 	if !ok {
 		return nil, refusal.New(refusal.NodeNotFound, node.String(), fmt.Sprintf("the address of node %v is not known", node), "")
 	}
-	ctx, cancel := context.WithTimeout(ctx, 2*reachTimeout)
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	var answer reachableNodes
-	err := term.plane.peer.Call(ctx, to, methodReachable, reachableNodes{nodes}, &answer)
+	err := term.plane.peer.Call(ctx, to, methodReachable, question, &answer)
 	return answer.Nodes, err
 }

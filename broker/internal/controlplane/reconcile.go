@@ -33,7 +33,10 @@ func (term *controllerTerm) reconcile(ctx context.Context) {
 	var reconciled time.Time
 	var healed look
 	var back preference
-	u := &upkeep{index: operation.NewIndex(term.plane.Image())}
+	u := &upkeep{
+		index:       operation.NewIndex(term.plane.Image()),
+		standstills: operation.Standstills{Lease: term.plane.timing.Lease, LogEnd: term.followerLogEnd},
+	}
 	for {
 		changed, reported := term.plane.machine.changed.C(), term.reported.C()
 		term.retire(ctx)
@@ -44,6 +47,7 @@ func (term *controllerTerm) reconcile(ctx context.Context) {
 			term.forgetDeparted(term.plane.Image())
 			healed = term.heal(ctx, u.index, healed)
 			term.slow.note(term.plane.Image(), term.lagReports())
+			term.unblock(ctx, u)
 			term.prefer(ctx, u, &back)
 			reconciled = time.Now()
 		}

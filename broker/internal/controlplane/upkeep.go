@@ -11,23 +11,38 @@ import (
 type upkeep struct {
 	stepper           operation.Stepper
 	index             *operation.Index
-	relief, preferred electionCache
+	relief, preferred findCache[metadata.Election]
+	blocked           findCache[*metadata.Partition]
+	standstills       operation.Standstills
+	probes            linkProbes
 }
 
-// electionCache keeps elections for as long as the image and the disks that they follow from stay the same.
-type electionCache struct {
-	image     *metadata.Image
-	disks     operation.Disks
-	elections []metadata.Election
+// findCache keeps what was found for as long as the image and the disks that it follows from stay the same.
+type findCache[T any] struct {
+	image *metadata.Image
+	disks operation.Disks
+	found []T
 }
 
-func (c *electionCache) get(
-	im *metadata.Image, disks operation.Disks, find func(operation.Disks) []metadata.Election,
-) []metadata.Election {
+func (c *findCache[T]) get(im *metadata.Image, disks operation.Disks, find func(operation.Disks) []T) []T {
 	if im != c.image || !maps.Equal(disks, c.disks) {
-		*c = electionCache{image: im, disks: disks, elections: find(disks)}
+		*c = findCache[T]{image: im, disks: disks, found: find(disks)}
 	}
-	return c.elections
+	return c.found
+}
+
+// followLinks makes later elections go by the state of the links.
+func (u *upkeep) followLinks(links operation.Links) {
+	if u.index.FollowLinks(links) {
+		u.relief = findCache[metadata.Election]{}
+		u.preferred = findCache[metadata.Election]{}
+	}
+}
+
+// blockedPartitions commit nothing, although another replica could lead them.
+func (u *upkeep) blockedPartitions(im *metadata.Image, disks operation.Disks) []*metadata.Partition {
+	u.index.Follow(im)
+	return u.blocked.get(im, disks, u.index.Blocked)
 }
 
 // reliefElections take leadership from draining nodes, and from full or hung disks.

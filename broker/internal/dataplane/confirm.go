@@ -90,8 +90,9 @@ func (l *local) unconfirmed(s standing) (nodes []model.NodeID) {
 		return nil
 	}
 	for _, id := range l.assigned.Replicas {
-		// With the lease this leader knows who is fenced, and an eligible replica that is not will join the ISR.
-		matters := l.replica.MayBeInSync(id) || !hasLease && l.assigned.Member(id)
+		// With the lease this leader knows who is fenced. An eligible replica that is not may succeed it (decision 127).
+		mayBeUp := !hasLease || l.plane.control.Image().Unfenced(id)
+		matters := l.replica.MayBeInSync(id) || mayBeUp && l.assigned.Member(id)
 		if id != l.assigned.Leader && matters && !slices.ContainsFunc(l.follows, func(f *follow) bool {
 			return f.session.from.Node == id && f.position.LeaderEpoch == l.replica.LeaderEpoch() &&
 				f.session.askedAfter(s.since)

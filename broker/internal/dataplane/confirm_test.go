@@ -87,6 +87,23 @@ func TestReplacedLeaderTellsNoStartThatItsFollowersHaveDeleted(t *testing.T) {
 	wantRefusal(t, old.offset(t, id, dataapi.TimestampEarliest).Err, refusal.LeaseExpired)
 }
 
+// The controller may elect an eligible replica that is up, although it is outside the ISR.
+func TestStalledLeaderThatAnEligibleReplicaHasSucceededTellsNoOldStart(t *testing.T) {
+	c := newCluster(t, 2, longPolls)
+	id, old, next := c.topic("orders", map[string]string{metadata.KeyMinISR: "2"}, 1, 2), c.nodes[0], c.nodes[1]
+	c.send(id, "a", "b")
+	c.stopAndFence(next)
+	c.isr(id, 1)
+	old.unheard.Store(true) // It would take the follower into the ISR.
+	c.start(next, true)
+	c.awaitCarriedOut(old)
+	old.frozen.Store(c.image())
+	old.plane.local(id).noteYielding()
+	c.must(&metadata.ElectLeaders{Elections: []metadata.Election{{Partition: id, Leader: 2, MayBeEligible: true}}})
+	eventually(t, "node 2 leads", func() bool { return next.plane.Leads(id) })
+	wantRefusal(t, old.offset(t, id, dataapi.TimestampEarliest).Err, refusal.LeaseExpired)
+}
+
 func TestLeaderThatHasJustWokenServesNoRecordsUnconfirmed(t *testing.T) {
 	c := newCluster(t, 2, longPolls)
 	id, old := c.topic("orders", nil, 1, 2), c.nodes[0]

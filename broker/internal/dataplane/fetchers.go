@@ -71,6 +71,20 @@ func (f *fetchers) inflowBeside(leader model.NodeID) (rate int) {
 	return rate
 }
 
+// IsCopyingFrom reports that a fetch response of a leader has begun to arrive, and is not complete.
+func (p *Plane) IsCopyingFrom(leader model.NodeID) bool {
+	p.fetchers.mu.Lock()
+	defer p.fetchers.mu.Unlock()
+	to := p.fetchers.byLeader[leader]
+	return to != nil && (to.quick.isReceiving() || to.bulk.isReceiving())
+}
+
+func (f *fetcher) isReceiving() bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.client != nil && f.client.IsReceiving()
+}
+
 // oldestDiskWait is zero unless a fetcher is storing a response.
 func (f *fetchers) oldestDiskWait() (oldest time.Time) {
 	f.mu.Lock()

@@ -1,9 +1,13 @@
 package node
 
 import (
+	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/vfs"
@@ -19,6 +23,7 @@ func TestLeaderWhoseDiskHangsIsReplacedOnceAnEligibleReplicaIsBack(t *testing.T)
 		isWritten bool
 	}{
 		"one log":              {hangOneLog, true},
+		"a write to one log":   {(*hungDisk).hangDeletion, false},
 		"the whole disk":       {hangWholeDisk, true},
 		"the whole disk, idle": {hangWholeDisk, false},
 	} {
@@ -42,6 +47,76 @@ func TestLeaderWhoseDiskHangsIsReplacedOnceAnEligibleReplicaIsBack(t *testing.T)
 			})
 		})
 	}
+}
+
+// A hung append holds its replica's mutex. Waiting for a mutex stops the virtual clock, so this runs in real time.
+func TestLeaderWhoseAppendHangsIsReplacedOnceAnEligibleReplicaIsBack(t *testing.T) {
+	t.Parallel()
+	onClusterOf(t, 5, nil, func(c *virtualCluster) {
+		d, followers := c.newLoneLeader()
+		old := d.firstPartition(hungTopic).Leader
+		d.hang(vfs.OpWrite)
+		defer d.release()
+		d.send(plainProduce(hungTopic, 1, 512<<10), time.Minute)
+		eventually(t, "the stall is known", func() bool {
+			p := d.firstPartition(hungTopic)
+			return p.Leader != old || p.HasStalledLeader()
+		})
+		for _, n := range followers {
+			c.start(n)
+		}
+		d.expectWriteAtAnotherLeader(old, time.Minute)
+	})
+}
+
+// The broker has to learn that the followers are back, although one of its replicas cannot.
+func TestHungLogKeepsNoFollowerOutOfOtherPartitions(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		onClusterOf(t, 5, nil, func(c *virtualCluster) {
+			c.createOn(c.others(c.controller())[:3], "bystander", 1)
+			d, followers := c.newLoneLeader()
+			d.hangDeletion()
+			defer d.release()
+			c.wait(5 * time.Second)
+			c.createOn([]*virtualNode{d.leader}, "later", 1)
+			for _, n := range followers {
+				c.start(n)
+			}
+			c.wait(10 * time.Second)
+			for _, topic := range []string{"bystander", "later"} {
+				if err := c.produceOne(c.connect(d.leader), plainProduce(topic, -1, 10)); err != nil {
+					t.Errorf("%s takes no write: %v; %+v", topic, err, c.firstPartition(topic))
+				}
+			}
+
+			d.release()
+			eventually(t, "the former leader is whole and in sync", func() bool {
+				p := c.firstPartition(hungTopic)
+				return len(p.ISR) == 3 && len(p.Impaired) == 0
+			})
+			if err := d.leader.AuditReplicas(); err != nil {
+				t.Error(err)
+			}
+		})
+	})
+}
+
+// hangDeletion has the leader delete a record, and lets the write of the new log start hang. The replica's mutex is
+// free meanwhile, but the replica takes no new metadata.
+func (d *hungDisk) hangDeletion() {
+	released, dir := make(chan struct{}), d.firstPartition(hungTopic).ID.String()
+	d.release = sync.OnceFunc(func() { close(released) })
+	d.leader.disk.Delay(func(op vfs.Op, name string) {
+		if op == vfs.OpWrite && strings.Contains(name, dir) {
+			d.calls.Add(1)
+			<-released
+		}
+	})
+	d.send(&kmsg.DeleteRecordsRequest{TimeoutMillis: 1000, Topics: []kmsg.DeleteRecordsRequestTopic{{
+		Topic: hungTopic, Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Offset: 1}},
+	}}}, time.Minute)
+	eventually(d.t, "the deletion hangs", func() bool { return d.calls.Load() > 0 })
 }
 
 // newLoneLeader has three replicas, whose followers are down. The one that was killed last is eligible.

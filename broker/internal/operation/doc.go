@@ -36,6 +36,8 @@
 //	index.go        Index: the partitions that may need healing or another leader
 //	preferred.go    PreferredLeaders: leadership goes back after a restart
 //	relief.go       Relief: leadership leaves a node whose disk is full
+//	blocked.go      Successions: leadership leaves a stalled log, or a node that its followers do not reach
+//	links.go        Links: which nodes can connect to each other
 //	pursue.go       Pursue: joining and leaving without a hand
 //	outages.go      a new broker's share waits for the end of a short outage
 //	preflight.go    Preflight: a request judged before it runs

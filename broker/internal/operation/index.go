@@ -16,9 +16,12 @@ type Index struct {
 	Visits int
 
 	image *metadata.Image
+	links Links
 	led   partitionsByNode
 	// stalled has, by leader, the partitions whose leader has reported that it cannot write them.
 	stalled partitionsByNode
+	// belowMinISR has, by leader, the partitions that have a leader and too few replicas in sync.
+	belowMinISR partitionsByNode
 	// displaced has, by preferred leader, the partitions that another node leads although the preferred one is in sync.
 	displaced partitionsByNode
 	// short counts the partitions with fewer replicas than their topic desires, and shortOn those that a node holds.
@@ -46,11 +49,12 @@ func (sets partitionsByNode) set(node model.NodeID, id model.Partition, isMember
 // NewIndex makes a pass over all partitions.
 func NewIndex(im *metadata.Image) *Index {
 	x := &Index{
-		image:     metadata.Empty(),
-		led:       partitionsByNode{},
-		stalled:   partitionsByNode{},
-		displaced: partitionsByNode{},
-		shortOn:   map[model.NodeID]int{},
+		image:       metadata.Empty(),
+		led:         partitionsByNode{},
+		stalled:     partitionsByNode{},
+		belowMinISR: partitionsByNode{},
+		displaced:   partitionsByNode{},
+		shortOn:     map[model.NodeID]int{},
 	}
 	x.Follow(im)
 	return x
@@ -72,14 +76,20 @@ func (x *Index) Follow(im *metadata.Image) {
 
 // countDiffering adds (1) or removes (-1) the partitions of a topic that count otherwise in its other version.
 func (x *Index) countDiffering(t, other *metadata.Topic, by int) {
+	minISR := t.MinISR()
+	hasSameSettings := t.DesiredReplicas == other.DesiredReplicas && minISR == other.MinISR()
 	for i, p := range t.Partitions {
-		if t.DesiredReplicas == other.DesiredReplicas && i < len(other.Partitions) && other.Partitions[i] == p {
+		if hasSameSettings && i < len(other.Partitions) && other.Partitions[i] == p {
 			continue
 		}
 		x.Visits++
 		x.led.set(p.Leader, p.ID, by > 0)
 		if p.HasStalledLeader() {
 			x.stalled.set(p.Leader, p.ID, by > 0)
+		}
+		// The first comparison spares most partitions the look-up of the min ISR in force, which is never higher.
+		if inSync := p.InSync(); p.Leader != model.NoNode && inSync < minISR && inSync < t.MinISROf(p) {
+			x.belowMinISR.set(p.Leader, p.ID, by > 0)
 		}
 		if isDisplaced(p) {
 			x.displaced.set(p.Replicas[0], p.ID, by > 0)
@@ -106,7 +116,9 @@ func isDisplaced(p *metadata.Partition) bool {
 func (x *Index) AgreesWithFullPass() bool {
 	full := NewIndex(x.image)
 	return maps.EqualFunc(x.led, full.led, maps.Equal) && maps.EqualFunc(x.displaced, full.displaced, maps.Equal) &&
-		maps.EqualFunc(x.stalled, full.stalled, maps.Equal) && x.short == full.short && maps.Equal(x.shortOn, full.shortOn)
+		maps.EqualFunc(x.stalled, full.stalled, maps.Equal) &&
+		maps.EqualFunc(x.belowMinISR, full.belowMinISR, maps.Equal) &&
+		x.short == full.short && maps.Equal(x.shortOn, full.shortOn)
 }
 
 // MayHeal reports that a partition has fewer replicas than desired, and none on some node that takes replicas. Racks

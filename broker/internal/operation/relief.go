@@ -37,13 +37,7 @@ type Disks map[model.NodeID]DiskState
 func (x *Index) Relief(disks Disks) []metadata.Election {
 	im := x.image
 	live := im.LiveOperations()
-	unloading := map[model.NodeID]bool{}
-	for _, o := range live {
-		if o.Kind == metadata.OpUnload {
-			unloading[o.Node] = true
-		}
-	}
-	isAble := func(id model.NodeID) bool { return disks[id] == DiskHasRoom && !unloading[id] && !im.IsUnreachable(id) }
+	mayRelieve := x.mayRelieve(disks)
 	onBadDisks := x.partitions(x.led, func(id model.NodeID) bool { return disks[id].takesNothing() })
 	stalled := x.partitions(x.stalled, func(id model.NodeID) bool { return !disks[id].takesNothing() })
 	var out []metadata.Election
@@ -51,6 +45,7 @@ func (x *Index) Relief(disks Disks) []metadata.Election {
 		if m := unfinishedMove(live, p.ID); m != nil && m.Leader == p.Leader {
 			continue
 		}
+		isAble := func(id model.NodeID) bool { return mayRelieve(id) && !x.isIsolated(p, id) }
 		election := metadata.Election{Partition: p.ID, Leader: im.ChooseLeader(withCandidates(p, p.ISR, isAble))}
 		if election.Leader == model.NoNode && disks[p.Leader] == DiskHangs {
 			election.Leader = im.ChooseLeader(withCandidates(p, p.Eligible, isAble))
@@ -61,6 +56,19 @@ func (x *Index) Relief(disks Disks) []metadata.Election {
 		}
 	}
 	return out
+}
+
+// mayRelieve returns whether a node may be given the partitions of a leader that takes no writes.
+func (x *Index) mayRelieve(disks Disks) func(model.NodeID) bool {
+	unloading := map[model.NodeID]bool{}
+	for _, o := range x.image.LiveOperations() {
+		if o.Kind == metadata.OpUnload {
+			unloading[o.Node] = true
+		}
+	}
+	return func(id model.NodeID) bool {
+		return disks[id] == DiskHasRoom && !unloading[id] && !x.image.IsUnreachable(id)
+	}
 }
 
 // withCandidates is a copy of a partition to choose a leader from. Its ISR has only the able ones of some replicas.

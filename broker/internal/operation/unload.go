@@ -197,7 +197,9 @@ func (x *Index) HandAway(disks Disks) []metadata.Election {
 		}
 		led := x.partitions(x.led, func(id model.NodeID) bool { return id == n.ID })
 		for i, p := range led {
-			takesWrites := func(id model.NodeID) bool { return !disks[id].takesNothing() && p.Impairment(id) == nil }
+			takesWrites := func(id model.NodeID) bool {
+				return !disks[id].takesNothing() && p.Impairment(id) == nil && !x.isIsolated(p, id)
+			}
 			led[i] = withCandidates(p, p.ISR, takesWrites)
 		}
 		elections, _ := handAway(im, n.ID, led...)

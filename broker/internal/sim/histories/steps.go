@@ -45,12 +45,13 @@ const (
 	unsynced     feature = "unsynced"
 	lagging      feature = "lagging"
 	shortages    feature = "shortages"
+	liveLeaders  feature = "live-leaders"
 )
 
 var allFeatures = []feature{
 	racks, tiering, compaction, deletion, transactions, schemas, acls, standbys, backups, scaling, moves, outages,
 	recoveries, snapshots, stores, settings, positions, upgrades, retries, members, shares, mqtt, limits,
-	damage, slowness, fullDisks, firewalls, floods, rebuilds, unsynced, lagging, shortages,
+	damage, slowness, fullDisks, firewalls, floods, rebuilds, unsynced, lagging, shortages, liveLeaders,
 }
 
 // faultFeatures are those whose steps happen to a cluster, as opposed to what its operator does.

@@ -75,9 +75,16 @@ type trouble struct {
 	slow    time.Duration // added to each sync
 	// slowRaft is added to each sync of raft's files.
 	slowRaft time.Duration
+	// hungLog is the directory of a log in which only the syncs of segments return; "": there is none.
+	hungLog string
 }
 
 func (t trouble) any() bool { return t != trouble{} }
+
+// hangs reports that the sync of a file does not return.
+func (t trouble) hangs(name string) bool {
+	return t.hung > 0 || path.Dir(name) == t.hungLog && path.Ext(name) != ".log"
+}
 
 // process is one run of the program, with what it was started with: a process that
 // is still there after a power cut reaches neither the new disk nor the network.
@@ -309,7 +316,7 @@ func (p *process) beforeIO(op vfs.Op, name string) {
 	if t.slow > 0 {
 		_ = sleep.For(p.ctx, t.slow)
 	}
-	for t.hung > 0 && p.ctx.Err() == nil {
+	for t.hangs(name) && p.ctx.Err() == nil {
 		_ = sleep.For(p.ctx, 50*time.Millisecond)
 		m.mu.Lock()
 		t = m.trouble

@@ -45,6 +45,17 @@ func (m Machine) SlowMetadata(by time.Duration) (end func()) {
 	return func() { m.machine.harm(func(t *trouble) { t.slowRaft -= by }) }
 }
 
+// HangCheckpoints lets no sync return for the files in a log's directory, apart from its segments, until end is called.
+func (m Machine) HangCheckpoints(logDir string) (end func()) {
+	m.machine.harm(func(t *trouble) { t.hungLog = logDir })
+	return func() { m.machine.harm(func(t *trouble) { t.hungLog = "" }) }
+}
+
+// CutLink loses all that the machine and another send to each other, until heal is called.
+func (m Machine) CutLink(other Machine) (heal func()) {
+	return m.machine.cluster.cutLinks([][2]*machine{{m.machine, other.machine}, {other.machine, m.machine}})
+}
+
 // SlowLink delays what the machine sends to another, until end is called.
 func (m Machine) SlowLink(to Machine, by time.Duration) (end func()) {
 	network := m.machine.cluster.net

@@ -10,7 +10,7 @@ import (
 
 const (
 	// typosMax bounds how far a long word may be from its suggestion. Otherwise a third of a word may be wrong.
-	typosMax = 3
+	typosMax = 4
 	// wordBytesMax bounds the work, since clients choose the word.
 	wordBytesMax = 128
 )

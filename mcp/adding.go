@@ -5,7 +5,11 @@ import (
 	"fmt"
 	"strings"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/ister-mq/ister/admin/adminv1"
+	"github.com/ister-mq/ister/admin/client"
+	"github.com/ister-mq/ister/admin/ops"
 )
 
 const addNodeName = "cluster_add_node"
@@ -13,14 +17,15 @@ const addNodeName = "cluster_add_node"
 // addNodeTool has a plan, but does not demand it: released clients add a broker with one call.
 func addNodeTool() tool {
 	return tool{
-		name: addNodeName, title: "Add a broker", toolset: toolsetCluster, risk: Additive, repeatable: true,
+		op: ops.AddBroker.Entry, title: "Add a broker", toolset: toolsetCluster, entry: offerAddition, finish: awaitAddition,
 		doc: "Bring a broker started with --join into service, with its share of partitions. " +
 			"With node_addr it acts at once; without it, or with dry_run, it shows a plan and plan_id.",
 		arguments: []argument{
 			{name: "node_addr", kind: kindString, doc: "its admin address, host:port; left out: the one that waits"},
-			dryRunArgument,
 		},
-		result: messageSchema(&adminv1.AddNodeResponse{}), run: addNode, plan: planAddition, entry: offerAddition,
+		next: func(input, proto.Message) []step {
+			return []step{awaitHealth("wait until it has its share and all is well")}
+		},
 	}
 }
 
@@ -46,7 +51,7 @@ func offerAddition(ctx context.Context, s *Server, in input) (*answer, error) {
 
 // waitingBroker is the admin address of the only broker that waits to be added.
 func (s *Server) waitingBroker(ctx context.Context) (string, error) {
-	r, err := s.admin.Cluster.ListMembers(ctx, &adminv1.ListMembersRequest{})
+	r, err := ops.Members.Call(ctx, s.admin, ops.None{})
 	if err != nil {
 		return "", err
 	}
@@ -77,49 +82,40 @@ func (s *Server) waitingBroker(ctx context.Context) (string, error) {
 	}
 }
 
-// planAddition is bound to no revision: the controller plans the moves once the broker is active.
-func planAddition(ctx context.Context, s *Server, in input) (*effect, error) {
-	address := in.text("node_addr")
-	r, err := s.ops().Add(ctx, address, true)
+// awaitAddition gives a new broker a moment to become active, so that the result can say what keeps its share from it.
+func awaitAddition(ctx context.Context, s *Server, in input, report *ops.Report) error {
+	id := report.Response.(*adminv1.AddNodeResponse).GetNodeId()
+	if in.yes(dryRunArgument.name) {
+		return nil
+	}
+	if report.HasEnded {
+		report.Summary = s.describeAdded(ctx, id)
+		return nil
+	}
+	cluster := s.ops()
+	isActive, err := briefly(ctx, func(ctx context.Context) error { return cluster.WaitActive(ctx, id) })
 	if err != nil {
-		return nil, err
+		return err
 	}
-	dry, err := message(r, "")
-	if err != nil {
-		return nil, err
+	report.Summary = fmt.Sprintf("Broker %d comes into service by itself", id)
+	if isActive {
+		report.Summary = fmt.Sprintf("Broker %d is in service", id)
+		cluster.Warn = func(obstacles []*adminv1.Finding) { report.Summary += ops.Obstacles(obstacles) }
+		report.Result = cluster.ShareResult(ctx, id)
+	} else if obstacle, _ := cluster.DiskObstacle(ctx, id); obstacle != "" { // More time does not help.
+		report.Summary = fmt.Sprintf("Broker %d is a member, but not in service, since %s", id, obstacle)
+		report.Result = client.Result{
+			Extent: client.Partly, Reason: ops.ReasonShareIncomplete, Message: report.Summary, Advice: "free disk space on it",
+		}
 	}
-	e := &effect{
-		what: map[string]any{"adds": address}, beside: dry.body, loads: loadsOfForecast(r.GetForecast()),
-		summary: "the broker at " + address + " joins, votes if more voters are wanted, and gets its share of " +
-			"leaders and replicas from the others" + obstaclesOf(r.GetForecast().GetWarnings()),
-	}
-	if r.GetAlready() {
-		e.summary = fmt.Sprintf("the broker at %s is the member %d already, and is brought into service if it is not",
-			address, r.GetNodeId())
-	}
-	return e, nil
+	return nil
 }
 
-func addNode(ctx context.Context, s *Server, in input) (*answer, error) {
-	r, err := s.ops().Add(ctx, in.text("node_addr"), in.yes(dryRunArgument.name))
-	switch {
-	case err != nil:
-		return nil, err
-	case r.GetDryRun():
-		return message(r, "Dry run: the node can be added; nothing was changed")
+// describeAdded tells of a broker that has come into service.
+func (s *Server) describeAdded(ctx context.Context, id int32) string {
+	r, err := ops.Onboarding.Call(ctx, s.admin, ops.BatchInput{NodeID: id, MaxMoves: 1})
+	if err != nil { // The change is made all the same.
+		return fmt.Sprintf("Broker %d is in service; what it holds could not be read", id)
 	}
-	isActive, err := briefly(ctx, func(ctx context.Context) error { return s.ops().WaitActive(ctx, r.GetNodeId()) })
-	if err != nil {
-		return nil, err
-	}
-	summary := fmt.Sprintf("Broker %d comes into service by itself", r.GetNodeId())
-	// The broker is added, so a failure to explain its share does not fail the call.
-	if isActive {
-		obstacles, _ := s.ops().WhyBelowShare(ctx, r.GetNodeId())
-		summary = fmt.Sprintf("Broker %d is in service%s", r.GetNodeId(), obstaclesOf(obstacles))
-	} else if obstacle, _ := s.ops().DiskObstacle(ctx, r.GetNodeId()); obstacle != "" {
-		summary = fmt.Sprintf("Broker %d is a member, but not in service, since %s", r.GetNodeId(), obstacle)
-	}
-	return message(r, summary,
-		step{"diagnose_health", map[string]any{"max_wait_s": waitMax}, "wait until it has its share and all is well"})
+	return fmt.Sprintf("Broker %d is in service and %s", id, ops.DescribeShare(r))
 }

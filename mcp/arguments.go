@@ -117,15 +117,13 @@ func (a argument) schema() map[string]any {
 type input struct {
 	tool   *tool
 	values map[string]any
-	// revision is the placement revision of the plan that is carried out, and
-	// controller who had that role in it. They go with the request, so that the
-	// cluster itself refuses what has changed since the plan was checked.
-	revision   uint64
-	controller int32
+	// revision is the placement revision of the plan that is carried out. It goes with the request, so that the cluster
+	// itself refuses what has changed since the plan was checked.
+	revision uint64
 	// effect is that plan; nil without one.
 	effect  *effect
 	consent consent
-	// waitsForEnd is set in a task, which answers only when its change has ended.
+	// waitsForEnd is set in a task or a proof, which answers only when its change has ended.
 	waitsForEnd bool
 }
 
@@ -137,11 +135,6 @@ func (in input) texts(name string) []string { v, _ := in.values[name].([]string)
 func (in input) pairs(name string) map[string]string {
 	v, _ := in.values[name].(map[string]string)
 	return v
-}
-
-func (in input) operation(name string) uint64 {
-	id, _ := strconv.ParseUint(strings.TrimPrefix(in.text(name), "op-"), 10, 64)
-	return id
 }
 
 // given is the arguments without those that only the table knows: what a plan is

@@ -34,7 +34,7 @@ func TestEveryChangeThatIsAwaitedTellsOnlyOfItsEnd(t *testing.T) {
 			try(row, args)
 		}
 	}
-	for stage := range scaleInSteps {
+	for _, stage := range []string{"start", "drain", "advance", "cancel", "remove"} {
 		try(s.find("cluster_scale_in"), map[string]any{"node_id": 3, "step": stage})
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/client"
 	"github.com/ister-mq/ister/admin/health"
+	"github.com/ister-mq/ister/admin/ops"
 	"github.com/ister-mq/ister/scenarios"
 	"github.com/ister-mq/ister/setups"
 )
@@ -48,7 +49,7 @@ func diagnoseTools() []tool {
 		{
 			name: "diagnose_removal", title: "What blocks a removal", toolset: toolsetDiagnose, risk: ReadOnly, list: "blockers",
 			doc:       "Say whether a node can be removed safely now and, if not, every blocker with its remedy, and what it still holds.",
-			arguments: []argument{nodeArgument("node_id", "the node")},
+			arguments: []argument{{name: "node_id", kind: kindInteger, doc: "the node", required: true, min: 1, max: nodeIDMax}},
 			result: typeSchema[struct {
 				Safe     bool           `json:"safe_to_remove"`
 				Blockers []blocker      `json:"blockers"`
@@ -201,26 +202,26 @@ func (s *Server) diagnosis(facts health.Facts, report health.Report) *answer {
 
 func diagnoseRemoval(ctx context.Context, s *Server, in input) (*answer, error) {
 	id := in.id("node_id")
-	r, blocked, err := s.removal(ctx, id)
+	r, err := ops.RemoveNode.Call(ctx, s.admin, ops.RemoveNodeInput{NodeID: id, DryRun: true})
 	if err != nil {
 		return nil, err
 	}
 	body := map[string]any{"safe_to_remove": r.GetSafeToRemove(), "blockers": []blocker{}}
-	held, err := s.admin.Brokers.GetDrainCertificate(ctx, &adminv1.GetDrainCertificateRequest{BrokerId: id})
+	held, err := ops.Certificate.Call(ctx, s.admin, ops.BrokerInput{BrokerID: id})
 	switch {
 	case err == nil:
-		certificate, err := message(held.GetCertificate(), "")
-		if err != nil {
+		if body["certificate"], err = bodyOf(held.GetCertificate()); err != nil {
 			return nil, err
 		}
-		body["certificate"] = certificate.body
 	case client.AsRefusal(err) == nil:
 		return nil, err
 	}
-	if blocked == nil {
-		summary := fmt.Sprintf("Node %d can be removed", id) + warningsOf(r.GetWarnings())
+	refusal := ops.WhyNotRemovable(r)
+	if refusal == nil {
+		summary := fmt.Sprintf("Node %d can be removed", id) + ops.Warnings(r.GetWarnings())
 		return &answer{body: body, summary: summary, next: []step{{"cluster_remove_node", map[string]any{"node_id": id}, "shows the plan"}}}, nil
 	}
+	blocked := refused(refusal, input{values: map[string]any{"node_id": int64(id)}, tool: &tool{name: ops.RemoveNode.Tool}})
 	a := &answer{body: body, summary: blocked.Message}
 	if len(blocked.Blockers) > 0 {
 		body["blockers"] = blocked.Blockers

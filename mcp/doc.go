@@ -31,6 +31,7 @@
 //	requests.go       what is refused before a tool is called
 //	batch.go          JSON-RPC batches, for the one revision that has them
 //	table.go          the type of a row of the table, risks, filters
+//	operation.go      the rows that follow from the operations of admin/ops
 //	toolsets.go       toolsets, and switching them on
 //	listing.go        the fixed list; what each revision's clients see and are sent to
 //	catalog.go        tools_find and tools_call
@@ -63,14 +64,11 @@
 //	attach.go         runs on the server's own cluster
 //	proof.go          a change under a proof
 //	proof_command.go  the process that makes that change
-//	change_end.go     waiting for the end of a change, and its result then
 //	steps.go          step tools, scenario_step, scenario_resume
 //	standing.go       where a run stands: paused, under way, ended; what comes next
 //	runner.go         finding runs; the runner as a process of its own
 //	cluster.go        cluster and operations tools
 //	adding.go         cluster_add_node
-//	loads.go          what each broker carries before and after a plan
-//	obstacles.go      what keeps replicas from moving, in summaries
 //	brokers.go        broker tools
 //	topics.go         topic and namespace tools
 //	groups.go         consumer group tools

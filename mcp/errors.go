@@ -276,7 +276,7 @@ func callFor(action string, on health.Subject) *fix {
 	case on.Broker != 0:
 		call.Args[r.takes] = int64(on.Broker)
 	case on.Operation != 0:
-		call.Args[r.takes] = operationName(on.Operation)
+		call.Args[r.takes] = ops.OperationName(on.Operation)
 	case on.Address != "" || on.Topic != "":
 		call.Args[r.takes] = cmp.Or(on.Address, on.Topic)
 	default:

@@ -12,12 +12,12 @@ import (
 func movesTools() []tool {
 	return []tool{
 		{
-			name: "cluster_moves_throttle", title: "Throttle moves", toolset: toolsetScaling, risk: Additive, repeatable: true,
+			op: ops.Throttle.Entry, title: "Throttle moves", toolset: toolsetScaling,
 			doc: "Set how fast each broker gives data to replicas that are not in sync. Without a rate each broker goes as fast as its producers allow, which is the default. cluster_moves shows the effect.",
 			arguments: []argument{
 				{name: "mib_per_second", kind: kindInteger, doc: "for each broker; 0: as fast as producers allow", max: 1 << 20, fallback: int64(0)},
 			},
-			result: messageSchema(&adminv1.ThrottleMovesResponse{}), run: throttleMoves,
+			read: readThrottle, next: then("cluster_moves", "see how fast moves are"),
 		},
 		{
 			name: "replicas_verify", title: "Compare replicas", toolset: toolsetScaling, risk: ReadOnly, list: "partitions",
@@ -28,18 +28,13 @@ func movesTools() []tool {
 	}
 }
 
-func throttleMoves(ctx context.Context, s *Server, in input) (*answer, error) {
-	request := &adminv1.ThrottleMovesRequest{Mode: adminv1.MoveThrottle_AUTO}
-	summary := "Brokers give data to replicas that are not in sync as fast as their producers allow"
+func readThrottle(in input, into any) error {
+	throttle := into.(*ops.ThrottleInput)
+	throttle.Mode = adminv1.MoveThrottle_AUTO
 	if rate := in.number("mib_per_second"); rate > 0 {
-		request.Mode, request.BytesPerSecond = adminv1.MoveThrottle_FIXED, rate<<20
-		summary = fmt.Sprintf("Each broker gives at most %d MiB/s to replicas that are not in sync", rate)
+		throttle.Mode, throttle.BytesPerSecond = adminv1.MoveThrottle_FIXED, rate<<20
 	}
-	r, err := s.admin.Operations.ThrottleMoves(ctx, request)
-	if err != nil {
-		return nil, err
-	}
-	return message(r, summary, step{"cluster_moves", map[string]any{}, "see how fast moves are"})
+	return nil
 }
 
 func verifyReplicas(ctx context.Context, s *Server, in input) (*answer, error) {
@@ -54,7 +49,7 @@ func verifyReplicas(ctx context.Context, s *Server, in input) (*answer, error) {
 	if forked := v.Metadata.GetDiffering(); len(forked) > 0 {
 		summary += fmt.Sprintf("; the metadata of brokers %v differs", forked)
 	}
-	a, err := message(out, summary+obstaclesOf(v.Uncompared))
+	a, err := message(out, summary+ops.Obstacles(v.Uncompared))
 	if err != nil {
 		return nil, err
 	}

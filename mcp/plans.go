@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/ister-mq/ister/admin/ops"
 )
 
 // PlanMax is how long a plan_id is valid.
@@ -34,14 +36,14 @@ type effect struct {
 	// note is shown and may change from call to call.
 	note any
 	// loads is what each broker carries before and after; nil: nothing moves, or it is not known.
-	loads []brokerLoad
+	loads []ops.LoadRow
 	// beside are more fields of the result that shows the plan; nil: none.
 	beside any
 	// revision is the placement revision of the cluster that it was planned on.
 	revision uint64
-	// controller is who has that role in the plan, where the plan takes it away.
-	controller int32
-	summary    string
+	// inputs are those with which an operation carries out exactly this plan.
+	inputs  any
+	summary string
 	// blocked says why it cannot be done now; no plan_id is given then.
 	blocked *failure
 }
@@ -164,7 +166,7 @@ func (s *Server) planned(ctx context.Context, in input) (*answer, error) {
 		if err := s.plans.confirmed(in, now); err != nil {
 			return nil, err
 		}
-		in.revision, in.controller, in.effect = now.revision, now.controller, now
+		in.revision, in.effect = now.revision, now
 		return s.act(ctx, in)
 	}
 	body := map[string]any{}

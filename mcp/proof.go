@@ -67,9 +67,6 @@ func (s *Server) act(ctx context.Context, in input) (*answer, error) {
 	if in.yes(proveArgument.name) {
 		return s.prove(ctx, in)
 	}
-	if in.waitsForEnd {
-		return s.changeAndWait(ctx, in)
-	}
 	return in.tool.run(ctx, s, in)
 }
 

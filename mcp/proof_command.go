@@ -9,7 +9,6 @@ import (
 	"maps"
 
 	"github.com/ister-mq/ister/internal/leaf/atomicfile"
-	"github.com/ister-mq/ister/internal/leaf/sleep"
 )
 
 const (
@@ -83,6 +82,9 @@ func (s *Server) carryOut(ctx context.Context, call *provenCall, out io.Writer) 
 		return err
 	}
 	a, err := s.replanAndChange(ctx, in, call.Effect)
+	if err == nil { // A change that is done only in part proves nothing about the whole.
+		err = a.failed
+	}
 	if err != nil {
 		f := failureOf(err, in)
 		return errors.Join(f, save(provenResult{Summary: t.name + " has failed: " + f.Error(), Error: f}))
@@ -96,8 +98,9 @@ func (s *Server) carryOut(ctx context.Context, call *provenCall, out io.Writer) 
 
 // replanAndChange plans again with the proof's topics, and acts if only the moves differ from the plan that was agreed.
 func (s *Server) replanAndChange(ctx context.Context, in input, agreed string) (a *answer, err error) {
+	in.waitsForEnd = true
 	if in.tool.plan == nil {
-		return s.changeAndWait(ctx, in)
+		return in.tool.run(ctx, s, in)
 	}
 	// Leaders may still change under the new traffic. A stale revision is refused before anything is changed.
 	err = s.ops().Insist(ctx, []string{"STALE_REVISION"}, func() error {
@@ -113,31 +116,9 @@ func (s *Server) replanAndChange(ctx context.Context, in input, agreed string) (
 				Got: "a plan with another effect", Expected: "now: " + now.summary,
 			}
 		}
-		in.revision, in.controller = now.revision, now.controller
-		a, err = s.changeAndWait(ctx, in)
+		in.revision, in.effect = now.revision, now
+		a, err = in.tool.run(ctx, s, in)
 		return err
 	})
 	return a, err
-}
-
-// changeAndWait makes a change, and waits until the cluster has done all that follows from it.
-func (s *Server) changeAndWait(ctx context.Context, in input) (*answer, error) {
-	a, err := in.tool.run(ctx, s, in)
-	// A tool that suggests itself has not done all of its change yet.
-	for err == nil && len(a.next) > 0 && a.next[0].Tool == in.tool.name {
-		if err = sleep.For(ctx, waitPoll); err == nil {
-			a, err = in.tool.run(ctx, s, in)
-		}
-	}
-	if err != nil {
-		return nil, err
-	}
-	ended, err := s.awaitChange(ctx, in, a)
-	if err != nil {
-		f := failureOf(err, in)
-		f.Message = fmt.Sprintf("the change was begun (%s), but: %s", a.summary, f.Message)
-		f.Retry, f.Fix = false, &fix{Tool: "diagnose_health", Args: map[string]any{}, Why: "see how the cluster is"}
-		return nil, f
-	}
-	return ended, nil
 }

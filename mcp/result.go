@@ -31,19 +31,26 @@ type answer struct {
 	summary string
 	next    []step
 	cluster *target // of an admin tool
-	// obstacles is the end of the summary that stays true when the operation has ended; see obstaclesOf.
-	obstacles string
 	// failed is the client.Result.Err of work that is not whole. The result is then an error that still has the body.
 	failed error
 }
 
-// message makes the answer out of one of the admin API, as the CLI prints it.
+// message makes the answer out of one of the admin API.
 func message(m proto.Message, summary string, next ...step) (*answer, error) {
+	body, err := bodyOf(m)
+	if err != nil {
+		return nil, err
+	}
+	return &answer{body: body, summary: summary, next: next}, nil
+}
+
+// bodyOf is a message as the CLI prints it.
+func bodyOf(m proto.Message) (json.RawMessage, error) {
 	raw, err := protojson.MarshalOptions{UseProtoNames: true, EmitUnpopulated: true}.Marshal(m)
 	if err != nil {
 		return nil, fmt.Errorf("encode the answer: %w", err)
 	}
-	return &answer{body: json.RawMessage(raw), summary: summary, next: next}, nil
+	return raw, nil
 }
 
 // object turns any value that encodes to a JSON object into one. Numbers keep

@@ -7,6 +7,9 @@ import (
 	"strings"
 
 	protocol "github.com/mark3labs/mcp-go/mcp"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/ister-mq/ister/admin/ops"
 )
 
 // Risk says how much a tool can change.
@@ -54,6 +57,16 @@ type tool struct {
 	plan func(ctx context.Context, s *Server, in input) (*effect, error)
 	// entry is set where the plan is optional: it decides whether a call plans or acts.
 	entry handler
+
+	// op is the admin operation from which the name, the risk, the arguments, the result, run and plan follow. The
+	// row's own arguments replace those of the same name. The fields below are optional; see operation.go.
+	op *ops.Entry
+	// read sets the inputs that the operation has in another form than the tool. into is a pointer to them.
+	read func(in input, into any) error
+	// finish completes the report of a call that has not failed.
+	finish func(ctx context.Context, s *Server, in input, report *ops.Report) error
+	// next suggests calls after a response. The default follows the operation of the controller, if one was started.
+	next func(in input, r proto.Message) []step
 }
 
 type handler func(ctx context.Context, s *Server, in input) (*answer, error)
@@ -76,12 +89,12 @@ func (t *tool) runsDry() bool {
 
 // table is every tool but those of steps, in the order of the list.
 func table() []tool {
-	return slices.Concat(
+	return withOperations(slices.Concat(
 		scenarioTools(), runTools(), stepByNameTools(), toolsetTools(), clusterTools(), scalingTools(), stageTools(), movesTools(),
 		operationTools(), brokerTools(), topicTools(), topicChangeTools(), namespaceTools(), groupTools(), diagnoseTools(),
 		recordTools(), lagTools(), schemaTools(), kafkaTools(), []tool{verbsTool(), writeTool(), programTool()},
 		exploreTools(),
-	)
+	))
 }
 
 // Filter chooses tools.

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/ister-mq/ister/admin/adminv1"
+	"github.com/ister-mq/ister/admin/ops"
 	"github.com/ister-mq/ister/internal/leaf/plural"
 )
 
@@ -53,14 +54,8 @@ func topicTools() []tool {
 			result: messageSchema(&adminv1.DeleteTopicResponse{}), run: deleteTopic, plan: planDelete,
 		},
 		{
-			name: "topics_move", title: "Move a topic", toolset: toolsetTopics, risk: Disruptive, repeatable: true, list: "operation.moves",
+			op: ops.MoveTopic.Entry, title: "Move a topic", toolset: toolsetTopics, list: "operation.moves",
 			doc: "Hand a topic's leaderships to another broker and, with replicas, relocate a copy of its data there.",
-			arguments: []argument{
-				topicArgument,
-				{name: "to_broker_id", kind: kindInteger, doc: "the broker that takes it; 0: any other", max: nodeIDMax, fallback: int64(0)},
-				{name: "replicas", kind: kindBoolean, doc: "also relocate a copy of the data", fallback: false},
-			},
-			result: messageSchema(&adminv1.MoveTopicResponse{}), run: moveTopic, plan: planMove,
 		},
 	}
 }
@@ -180,29 +175,6 @@ func deleteTopic(ctx context.Context, s *Server, in input) (*answer, error) {
 		return nil, err
 	}
 	return message(r, "Deleted "+r.GetName())
-}
-
-func (s *Server) moveRequest(in input, dryRun bool) *adminv1.MoveTopicRequest {
-	return &adminv1.MoveTopicRequest{Name: in.text("name"), ToBrokerId: in.id("to_broker_id"), Replicas: in.yes("replicas"), DryRun: dryRun, PlacementRevision: in.revision}
-}
-
-func planMove(ctx context.Context, s *Server, in input) (*effect, error) {
-	r, err := s.admin.Topics.MoveTopic(ctx, s.moveRequest(in, true))
-	if err != nil {
-		return nil, err
-	}
-	return planOf(r.GetPlan(), "move of "+in.text("name"), map[string]any{"topic": in.text("name")}), nil
-}
-
-func moveTopic(ctx context.Context, s *Server, in input) (*answer, error) {
-	r, err := s.admin.Topics.MoveTopic(ctx, s.moveRequest(in, false))
-	if err != nil {
-		return nil, err
-	}
-	if r.Plan != nil {
-		r.Plan.Moves = nil
-	}
-	return started(r, "Move of "+in.text("name"), r.GetOperation(), r.GetAttached())
 }
 
 func listNamespaces(ctx context.Context, s *Server, _ input) (*answer, error) {

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/ister-mq/ister/admin/adminv1"
+	"github.com/ister-mq/ister/admin/ops"
 	"github.com/ister-mq/ister/internal/leaf/plural"
 )
 
@@ -37,13 +38,8 @@ func topicChangeTools() []tool {
 			result: messageSchema(&adminv1.AddPartitionsResponse{}), list: "topic.partitions", run: addPartitions, plan: planAddPartitions,
 		},
 		{
-			name: "topics_set_replication", title: "Set a topic's replication factor", toolset: toolsetChanges, risk: Disruptive, repeatable: true, list: "operation.moves",
+			op: ops.SetReplication.Entry, title: "Set a topic's replication factor", toolset: toolsetChanges, list: "operation.moves",
 			doc: "Give each partition of a topic more or fewer replicas, as an operation. Not fewer than min.insync.replicas.",
-			arguments: []argument{
-				topicArgument,
-				{name: "replication_factor", kind: kindInteger, doc: "replicas of each partition", min: 1, max: 32, required: true},
-			},
-			result: messageSchema(&adminv1.SetReplicationResponse{}), run: setReplication, plan: planReplication,
 		},
 		{
 			name: "topics_delete_records", title: "Delete records", toolset: toolsetChanges, risk: Destructive, list: "partitions",
@@ -134,32 +130,6 @@ func addPartitions(ctx context.Context, s *Server, in input) (*answer, error) {
 		return nil, err
 	}
 	return message(r, topicSummary(r.GetTopic()))
-}
-
-func replicationRequest(in input, dryRun bool) *adminv1.SetReplicationRequest {
-	return &adminv1.SetReplicationRequest{
-		Name: in.text("name"), ReplicationFactor: in.id("replication_factor"), DryRun: dryRun, PlacementRevision: in.revision,
-	}
-}
-
-func planReplication(ctx context.Context, s *Server, in input) (*effect, error) {
-	r, err := s.admin.Topics.SetReplication(ctx, replicationRequest(in, true))
-	if err != nil {
-		return nil, err
-	}
-	what := fmt.Sprintf("%s with replication factor %d", in.text("name"), in.id("replication_factor"))
-	return planOf(r.GetPlan(), what, map[string]any{"topic": in.text("name"), "replication_factor": in.id("replication_factor")}), nil
-}
-
-func setReplication(ctx context.Context, s *Server, in input) (*answer, error) {
-	r, err := s.admin.Topics.SetReplication(ctx, replicationRequest(in, false))
-	if err != nil {
-		return nil, err
-	}
-	if r.Plan != nil {
-		r.Plan.Moves = nil
-	}
-	return started(r, fmt.Sprintf("Replication factor %d for %s", in.id("replication_factor"), in.text("name")), r.GetOperation(), r.GetAttached())
 }
 
 func deletionRequest(in input, dryRun bool) (*adminv1.DeleteRecordsRequest, error) {

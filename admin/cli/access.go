@@ -12,6 +12,7 @@ import (
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/client"
+	"github.com/ister-mq/ister/admin/ops"
 )
 
 func (a *app) accessCommand() *cobra.Command {
@@ -244,7 +245,7 @@ Every broker remembers the last 1000 since its start, and writes all of them to 
 					}
 					request := e.GetRequest()
 					if e.GetOperationId() != 0 {
-						request = operationName(e.GetOperationId()) + " " + request
+						request = ops.OperationName(e.GetOperationId()) + " " + request
 					}
 					t.row(moment(e.GetAt()), who, e.GetHost(), outcome, e.GetMethod(), request)
 				}

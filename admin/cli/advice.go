@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/ister-mq/ister/admin/adminv1"
+	"github.com/ister-mq/ister/admin/ops"
 	"github.com/ister-mq/ister/internal/leaf/advice"
 	"github.com/ister-mq/ister/internal/leaf/flagname"
 	"github.com/ister-mq/ister/internal/leaf/practice"
@@ -146,7 +147,7 @@ func nextCommand(next *adminv1.NextAction, command *cobra.Command) string {
 	if on.GetBrokerId() != 0 {
 		subject = number(on.GetBrokerId())
 	} else if on.GetOperationId() != 0 {
-		subject = operationName(on.GetOperationId())
+		subject = ops.OperationName(on.GetOperationId())
 	}
 	line, where := nextCommands[next.GetAction()], connectionFlags(command)
 	switch {

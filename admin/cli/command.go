@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/ister-mq/ister/admin/client"
+	"github.com/ister-mq/ister/admin/ops"
 	"github.com/ister-mq/ister/admin/ports"
 	"github.com/ister-mq/ister/internal/kafkalogin"
 	"github.com/ister-mq/ister/internal/leaf/flagname"
@@ -48,6 +49,7 @@ type call struct {
 	stdout  io.Writer
 	stderr  io.Writer
 	started time.Time
+	report  ops.Report // of the operation that it has performed last
 }
 
 // NewCommand is the command tree `admin`. Its errors are to be printed by
@@ -78,6 +80,8 @@ a cluster and credentials with context add and login needs no flag.
 	root.AddCommand(a.clusterCommand(), a.brokersCommand(), a.topicsCommand(), a.namespacesCommand(), a.groupsCommand(), a.transactionsCommand(), a.backupCommand(), a.capacityCommand(),
 		a.logLevelCommand(), a.configCommand(),
 		a.contextCommand(), a.loginCommand(), a.logoutCommand(), a.accessCommand(), a.usersCommand(), a.rolesCommand(), a.aclsCommand(), a.quotasCommand(), a.tokensCommand(), a.auditCommand())
+	a.addOperations(root)
+	addFewerVotersFlags(root)
 	addWatch(root)
 	a.acceptPlainIDs(root)
 	addAliases(root)
@@ -211,6 +215,11 @@ func fenceFlag(c *cobra.Command, value *uint64) {
 	c.Flags().Uint64Var(value, "placement-revision", 0, "refuse unless the cluster is still at this placement revision")
 }
 
-func waitFlag(c *cobra.Command, value *bool) {
-	c.Flags().BoolVar(value, "wait", false, "wait until it has ended, with progress; --timeout bounds the wait")
+// commandAt finds a command of a constant list.
+func commandAt(root *cobra.Command, path string) *cobra.Command {
+	c, rest, err := root.Find(strings.Fields(path))
+	if err != nil || len(rest) > 0 {
+		panic("cli: there is no command " + path)
+	}
+	return c
 }

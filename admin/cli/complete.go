@@ -8,6 +8,7 @@ import (
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/client"
+	"github.com/ister-mq/ister/admin/ops"
 	"github.com/ister-mq/ister/internal/leaf/xslices"
 )
 
@@ -76,6 +77,6 @@ func nodeIDs(ctx context.Context, admin *client.Client) []string {
 func liveOperations(ctx context.Context, admin *client.Client) []string {
 	answer, _ := admin.Operations.ListOperations(ctx, &adminv1.ListOperationsRequest{Live: true})
 	return xslices.Map(answer.GetOperations(), func(op *adminv1.Operation) string {
-		return operationName(op.GetOperationId()) + "\t" + lower(op.GetKind()) + " " + op.GetSubject()
+		return ops.OperationName(op.GetOperationId()) + "\t" + lower(op.GetKind()) + " " + op.GetSubject()
 	})
 }

@@ -15,6 +15,8 @@
 // File map:
 //
 //	command.go        NewCommand, the global flags, what every command shares
+//	operation.go      the commands of the operations in package ops, and how to add to their rendering
+//	operation_inputs.go  their arguments and flags
 //	execute.go        Execute, unknown flags and arguments with a suggestion
 //	aliases.go        what users of rpk type: ls, singular nouns, shorthands
 //	several.go        commands that take several topics or groups, and --if-exists
@@ -51,7 +53,6 @@
 //	voters.go         --accept-fewer-voters
 //	upgrade.go        cluster upgrade ...
 //	health.go         cluster health
-//	operations.go     cluster operations ...
 //	moves.go          cluster moves, cluster moves throttle, and why moves are planned
 //	verify.go         verify
 //	backup.go         backup: create, list, verify, restore

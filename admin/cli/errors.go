@@ -57,7 +57,7 @@ func (e *unfinishedError) Error() string {
 		return fmt.Sprintf("%s after %s", word, round(e.after))
 	}
 	op := e.operation
-	s := fmt.Sprintf("%s after %s: %s is %s with %d of %d moves done", word, round(e.after), operationName(op.GetOperationId()), lower(op.GetState()), op.GetMovesDone(), op.GetMovesTotal())
+	s := fmt.Sprintf("%s after %s: %s is %s with %d of %d moves done", word, round(e.after), ops.OperationName(op.GetOperationId()), lower(op.GetState()), op.GetMovesDone(), op.GetMovesTotal())
 	if op.GetReason() != "" {
 		s += fmt.Sprintf(" (%s: %s)", op.GetReason(), op.GetMessage())
 	}
@@ -73,7 +73,7 @@ type endedError struct{ operation *adminv1.Operation }
 
 func (e *endedError) Error() string {
 	op := e.operation
-	s := fmt.Sprintf("%s ended %s with %d of %d moves done", operationName(op.GetOperationId()), lower(op.GetState()), op.GetMovesDone(), op.GetMovesTotal())
+	s := fmt.Sprintf("%s ended %s with %d of %d moves done", ops.OperationName(op.GetOperationId()), lower(op.GetState()), op.GetMovesDone(), op.GetMovesTotal())
 	if op.GetMessage() != "" {
 		s += ": " + op.GetMessage()
 	}
@@ -126,12 +126,12 @@ func reportOf(err error) report {
 	case errors.As(err, &unfinished):
 		r.Kind, r.Reason = "UNAVAILABLE", "NOT_FINISHED"
 		if op := unfinished.operation; op != nil {
-			name := operationName(op.GetOperationId())
+			name := ops.OperationName(op.GetOperationId())
 			r.Subject = name
 			r.Advice = fmt.Sprintf("it goes on by itself: watch it with `cluster operations show %s`, stop it with `cluster operations cancel %s`", name, name)
 		}
 	case errors.As(err, &ended):
-		r.Kind, r.Subject = "PRECONDITION", operationName(ended.operation.GetOperationId())
+		r.Kind, r.Subject = "PRECONDITION", ops.OperationName(ended.operation.GetOperationId())
 		r.Reason = cmp.Or(ended.operation.GetReason(), "OPERATION_"+ended.operation.GetState().String())
 		r.Advice = fmt.Sprintf("see `cluster operations show %s` for each move; then ask again, which plans anew", r.Subject)
 	case refusal != nil:

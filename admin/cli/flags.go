@@ -3,7 +3,6 @@ package cli
 import (
 	"errors"
 	"fmt"
-	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -11,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/ister-mq/ister/admin/adminv1"
+	"github.com/ister-mq/ister/admin/ops"
 	"github.com/ister-mq/ister/internal/leaf/spelling"
 	"github.com/ister-mq/ister/internal/leaf/userinput"
 )
@@ -29,13 +29,9 @@ func (v idValue) String() string {
 
 func (v idValue) Type() string { return "id" }
 
-func (v idValue) Set(text string) error {
-	n, err := userinput.Int(text)
-	if err != nil || n < 1 || n > math.MaxInt32 {
-		return fmt.Errorf("expected a node id from 1 to %d, as `cluster members` shows", math.MaxInt32)
-	}
-	*v.value = int32(n)
-	return nil
+func (v idValue) Set(text string) (err error) {
+	*v.value, err = ops.ParseNodeID(text)
+	return err
 }
 
 // choiceValue is one of a few words.
@@ -100,8 +96,12 @@ func settings(command *cobra.Command, pairs []string) (map[string]string, error)
 }
 
 // unreadable is the error for a value that one of userinput's parsers refused.
+func unreadable(command *cobra.Command, what, text string, cause error) error {
+	return misuse(command, fmt.Sprintf("%s: got %q: %v", what, text, cause), "correct "+what)
+}
+
 func (c *call) unreadable(what, text string, cause error) error {
-	return c.misuse(fmt.Sprintf("%s: got %q: %v", what, text, cause), "correct "+what)
+	return unreadable(c.command, what, text, cause)
 }
 
 // orTime is the cause for a value that may be one of some forms or a time, and that userinput refused as a position.
@@ -111,17 +111,6 @@ func orTime(forms string, cause error) error {
 	}
 	return cause
 }
-
-// operationID reads op-17 or 17.
-func operationID(command *cobra.Command, text string) (uint64, error) {
-	id, err := strconv.ParseUint(strings.TrimPrefix(text, "op-"), 10, 64)
-	if err != nil || id == 0 {
-		return 0, misuse(command, fmt.Sprintf("operation id: got %q, expected op-N with N of 1 or more", text), "see `cluster operations list` for the operations there are")
-	}
-	return id, nil
-}
-
-func operationName(id uint64) string { return "op-" + strconv.FormatUint(id, 10) }
 
 func dispatchOf(word string) adminv1.Dispatch {
 	if word == "non_reliable" {

@@ -10,67 +10,33 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/ister-mq/ister/admin/adminv1"
+	"github.com/ister-mq/ister/admin/ops"
 	"github.com/ister-mq/ister/internal/leaf/userinput"
 	"github.com/ister-mq/ister/internal/leaf/xslices"
 )
 
-func (a *app) movesCommand() *cobra.Command {
-	var request adminv1.ListMovesRequest
-	c := &cobra.Command{
-		Use: "moves", Short: "Show the moves of operations under way: how far, how fast, and what they wait for",
-		Args: noArguments,
-		RunE: a.run(func(c *call) error {
-			return show(c, c.Operations.ListMoves, &request, printUnderWay)
-		}),
-	}
-	c.Flags().BoolVar(&request.All, "all", false, "also those that are done, of operations that have not ended")
-	c.AddCommand(a.throttleCommand())
-	return c
+func init() {
+	prints(ops.ListMoves, printUnderWay)
+	adjusts(ops.Throttle, func(_ *app, c *cobra.Command, in *ops.ThrottleInput) {
+		c.Args, c.ValidArgs = oneArgument("auto, off or RATE", "20MiB"), []string{"auto", "off"}
+		c.PreRunE = func(_ *cobra.Command, args []string) error { return readThrottle(c, args[0], in) }
+	})
 }
 
-func (a *app) throttleCommand() *cobra.Command {
-	return &cobra.Command{
-		Use: "throttle auto|off|RATE", Short: "Set the replication throttle for replicas outside the ISR",
-		Long: `Set the replication throttle for replicas outside the ISR.
-
-With auto, the default, each broker gives them the bandwidth that its clients leave,
-and about a fifth of it at least. RATE is in bytes per second and broker, such as
-20MiB; off is no limit. Replicas in the ISR are never throttled. What producers write
-meanwhile is not counted, so that a new replica always catches up.`,
-		Example: "  ister admin cluster moves throttle 20MiB\n  ister admin cluster moves throttle auto",
-		Args:    oneArgument("auto, off or RATE", "20MiB"), ValidArgs: []string{"auto", "off"},
-		RunE: a.run(func(c *call) error {
-			request := &adminv1.ThrottleMovesRequest{}
-			switch text := c.args[0]; text {
-			case "auto":
-				request.Mode = adminv1.MoveThrottle_AUTO
-			case "off":
-				request.Mode = adminv1.MoveThrottle_OFF
-			default:
-				n, err := userinput.Rate(text)
-				if err != nil && strings.ContainsAny(text, "0123456789") {
-					return c.unreadable("RATE", text, err)
-				}
-				if n == 0 || n > 1<<50 {
-					return c.misuse(fmt.Sprintf("RATE: got %q, expected auto, off or bytes per second", text), "give a rate such as 20MiB")
-				}
-				request.Mode, request.BytesPerSecond = adminv1.MoveThrottle_FIXED, n
-			}
-			return show(c, c.Operations.ThrottleMoves, request, func(w io.Writer, r *adminv1.ThrottleMovesResponse) {
-				fmt.Fprintln(w, throttleLine(r.GetThrottle()))
-			})
-		}),
+func readThrottle(c *cobra.Command, text string, in *ops.ThrottleInput) error {
+	switch n, err := userinput.Rate(text); {
+	case text == "auto":
+		in.Mode = adminv1.MoveThrottle_AUTO
+	case text == "off":
+		in.Mode = adminv1.MoveThrottle_OFF
+	case err != nil && strings.ContainsAny(text, "0123456789"):
+		return unreadable(c, "RATE", text, err)
+	case n == 0 || n > 1<<50:
+		return misuse(c, fmt.Sprintf("RATE: got %q, expected auto, off or bytes per second", text), "give a rate such as 20MiB")
+	default:
+		in.Mode, in.BytesPerSecond = adminv1.MoveThrottle_FIXED, n
 	}
-}
-
-func throttleLine(t *adminv1.MoveThrottle) string {
-	switch t.GetMode() {
-	case adminv1.MoveThrottle_FIXED:
-		return fmt.Sprintf("The replication throttle is %s/s per broker.", size(t.GetBytesPerSecond()))
-	case adminv1.MoveThrottle_OFF:
-		return "The replication throttle is off."
-	}
-	return "The replication throttle is automatic: moves get what clients leave."
+	return nil
 }
 
 // waitsShown is how many waiting moves are explained one by one.
@@ -79,7 +45,7 @@ const waitsShown = 5
 func printUnderWay(w io.Writer, r *adminv1.ListMovesResponse) {
 	if len(r.GetMoves()) == 0 {
 		fmt.Fprintln(w, "There are no moves under way.")
-		fmt.Fprintln(w, throttleLine(r.GetThrottle()))
+		fmt.Fprintln(w, ops.DescribeThrottle(r.GetThrottle())+".")
 		return
 	}
 	t := newTable("OPERATION", "PARTITION", "MOVE", "PHASE", "COPIED", "RATE", "LEFT", "TRY")
@@ -91,7 +57,7 @@ func printUnderWay(w io.Writer, r *adminv1.ListMovesResponse) {
 		if m.GetBytesPerSecond() != nil {
 			rate, left = size(m.GetBytesPerSecond().GetValue())+"/s", (time.Duration(m.GetSecondsLeft().GetValue()) * time.Second).String()
 		}
-		t.row(operationName(m.GetOperationId()), fmt.Sprintf("%s-%d", m.GetTopic(), m.GetPartition()), changes(m), movePhase(m), copied, rate, left, number(m.GetAttempts()))
+		t.row(ops.OperationName(m.GetOperationId()), fmt.Sprintf("%s-%d", m.GetTopic(), m.GetPartition()), changes(m), movePhase(m), copied, rate, left, number(m.GetAttempts()))
 	}
 	t.print(w)
 	waiting := xslices.Filter(r.GetMoves(), func(m *adminv1.Move) bool { return m.GetWaitsFor() != "" })
@@ -101,7 +67,7 @@ func printUnderWay(w io.Writer, r *adminv1.ListMovesResponse) {
 	if more := len(waiting) - waitsShown; more > 0 {
 		fmt.Fprintf(w, "... and %d more wait; --output json has all.\n", more)
 	}
-	fmt.Fprintln(w, throttleLine(r.GetThrottle()))
+	fmt.Fprintln(w, ops.DescribeThrottle(r.GetThrottle())+".")
 	for _, n := range r.GetThrottle().GetNodes() {
 		if n.GetGivenBytesPerSecond() > 0 {
 			most := "without a limit"
@@ -133,9 +99,12 @@ func changes(m *adminv1.Move) string {
 }
 
 // explainFlag has a dry run say why.
-func explainFlag(c *cobra.Command, explain, dryRun *bool) {
-	c.Flags().BoolVar(explain, "explain", false, "a dry run that also says why each move is planned, and why it goes to no other broker")
-	c.PreRun = func(*cobra.Command, []string) { *dryRun = *dryRun || *explain }
+func explainFlag(c *cobra.Command, dryRun *bool) {
+	explains := c.Flags().Bool("explain", false, "a dry run that also says why each move is planned, and why it goes to no other broker")
+	afterInputs(c, func() error {
+		*dryRun = *dryRun || *explains
+		return nil
+	})
 }
 
 // printReasons says why, move by move.

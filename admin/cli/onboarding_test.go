@@ -58,7 +58,7 @@ func TestANewBrokerHasItsShareOnlyIfThatIsKnown(t *testing.T) {
 		{err: context.DeadlineExceeded}: ExitUnavailable,
 	} {
 		c := ops.Cluster{Client: &client.Client{Cluster: cluster, Scaling: cluster, Brokers: cluster}}
-		if got, _ := c.ShareResult(t.Context(), 4); ExitStatus(got.Err()) != want {
+		if got := c.ShareResult(t.Context(), 4); ExitStatus(got.Err()) != want {
 			t.Errorf("%+v: got %+v, want exit code %d", cluster, got, want)
 		}
 	}

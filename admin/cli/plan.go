@@ -1,89 +1,57 @@
 package cli
 
 import (
-	"cmp"
 	"fmt"
 	"io"
 	"maps"
 	"slices"
 	"strings"
 
-	"google.golang.org/protobuf/proto"
-	"google.golang.org/protobuf/reflect/protoreflect"
-
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/ops"
 	"github.com/ister-mq/ister/internal/leaf/plural"
 )
 
-// started is what rebalance, unload and move have in common.
-type started struct {
-	what      string // "rebalance", "unload of broker 4"
-	plan      *adminv1.Plan
-	operation *adminv1.Operation
-	attached  bool
-	dryRun    bool
-	waited    bool
-	explain   bool
-}
-
-// planAnswer is the answer of a method that plans an operation and starts it.
-type planAnswer interface {
-	proto.Message
-	GetPlan() *adminv1.Plan
-	GetOperation() *adminv1.Operation
-	GetAttached() bool
-	GetDryRun() bool
-}
-
-// follow prints such an answer, with waits after the operation has ended. A wait that ends badly prints it, too.
-func (c *call) follow(what string, r planAnswer, waits, explains bool) error {
-	s := started{what, r.GetPlan(), r.GetOperation(), r.GetAttached(), r.GetDryRun(), waits, explains}
-	var waitErr error
-	if waits && s.operation != nil {
-		s.operation, waitErr = c.wait(s.operation)
-		m := r.ProtoReflect()
-		m.Set(m.Descriptor().Fields().ByName("operation"), protoreflect.ValueOfMessage(s.operation.ProtoReflect()))
-	}
-	return cmp.Or(c.print(r, s.print), waitErr)
-}
-
-// print writes a plan and what became of it.
-func (s started) print(w io.Writer) {
-	if s.attached {
-		fmt.Fprintf(w, "Attached to %s, which was already running.\n", operationName(s.operation.GetOperationId()))
-	}
-	if moves := s.plan.GetMoves(); len(moves) > 0 && !s.attached {
-		printMoves(w, moves, false)
-		if s.explain {
-			printReasons(w, moves)
-		}
-		printPlanLoads(w, s.plan)
-		fmt.Fprintf(w, "Plan: %s.\n", planSummary(s.plan))
-	}
-	if before, after := s.plan.GetBefore().GetCoefficientOfVariation(), s.plan.GetAfter().GetCoefficientOfVariation(); before != nil && after != nil && !s.attached && len(s.plan.GetMoves()) > 0 {
-		fmt.Fprintf(w, "Leaders per broker, coefficient of variation: %.4f now, %.4f after.\n", before.GetValue(), after.GetValue())
-	}
-	if !s.attached {
-		printFindings(w, s.plan.GetFindings())
+// printStarted writes a plan and what became of it. what is such as "unload of broker 4".
+func (c *call) printStarted(w io.Writer, what string, r ops.Started) {
+	plan, op := r.GetPlan(), r.GetOperation()
+	name := ops.OperationName(op.GetOperationId())
+	if r.GetAttached() {
+		fmt.Fprintf(w, "Attached to %s, which was already running.\n", name)
+	} else {
+		printPlan(w, plan, c.isSet("explain"))
 	}
 	switch {
-	case s.dryRun && len(s.plan.GetMoves()) == 0:
-		fmt.Fprintf(w, "Dry run of %s: there is nothing to do.\n", s.what)
-	case s.dryRun:
-		fmt.Fprintf(w, "Dry run of %s: nothing was changed.\n", s.what)
-		if revision := s.plan.GetPlacementRevision(); revision != 0 {
+	case r.GetDryRun() && len(plan.GetMoves()) == 0:
+		fmt.Fprintf(w, "Dry run of %s: there is nothing to do.\n", what)
+	case r.GetDryRun():
+		fmt.Fprintf(w, "Dry run of %s: nothing was changed.\n", what)
+		if revision := plan.GetPlacementRevision(); revision != 0 {
 			fmt.Fprintf(w, "To do it only while the placement is as it is now, add --placement-revision %d.\n", revision)
 		}
-	case s.operation == nil:
-		fmt.Fprintf(w, "There was nothing to do for %s.\n", s.what)
-	case s.waited:
-		op := s.operation
-		fmt.Fprintf(w, "%s (%s) %s: %d of %d moves done.\n", operationName(op.GetOperationId()), s.what, lower(op.GetState()), op.GetMovesDone(), op.GetMovesTotal())
-	case !s.attached:
-		name := operationName(s.operation.GetOperationId())
-		fmt.Fprintf(w, "Started %s (%s). Watch it with `cluster operations show %s` or --wait.\n", name, s.what, name)
+	case op == nil:
+		fmt.Fprintf(w, "There was nothing to do for %s.\n", what)
+	case c.isSet("wait"):
+		fmt.Fprintf(w, "%s (%s) %s: %d of %d moves done.\n", name, what, lower(op.GetState()), op.GetMovesDone(), op.GetMovesTotal())
+	case !r.GetAttached():
+		fmt.Fprintf(w, "Started %s (%s). Watch it with `cluster operations show %s` or --wait.\n", name, what, name)
 	}
+}
+
+func printPlan(w io.Writer, plan *adminv1.Plan, explains bool) {
+	if moves := plan.GetMoves(); len(moves) > 0 {
+		printMoves(w, moves, false)
+		if explains {
+			printReasons(w, moves)
+		}
+		printPlanLoads(w, plan)
+		fmt.Fprintf(w, "Plan: %s.\n", planSummary(plan))
+		before, after := plan.GetBefore().GetCoefficientOfVariation(), plan.GetAfter().GetCoefficientOfVariation()
+		if before != nil && after != nil {
+			fmt.Fprintf(w, "Leaders per broker, coefficient of variation: %.4f now, %.4f after.\n", before.GetValue(), after.GetValue())
+		}
+	}
+	printFindings(w, plan.GetFindings())
 }
 
 func planSummary(p *adminv1.Plan) string {
@@ -167,7 +135,7 @@ func capital(s string) string {
 
 func printOperation(w io.Writer, op *adminv1.Operation) {
 	var f fields
-	f.add("Operation", operationName(op.GetOperationId()))
+	f.add("Operation", ops.OperationName(op.GetOperationId()))
 	f.add("Kind", lower(op.GetKind()))
 	f.add("State", lower(op.GetState()))
 	f.add("Subject", orDash(op.GetSubject()))
@@ -206,7 +174,7 @@ func printOperations(w io.Writer, r *adminv1.ListOperationsResponse) {
 		if op.GetReason() != "" && !slices.Contains([]adminv1.Operation_State{adminv1.Operation_SUCCEEDED, adminv1.Operation_CANCELLED}, op.GetState()) {
 			state += " " + op.GetReason()
 		}
-		t.row(operationName(op.GetOperationId()), lower(op.GetKind()), orDash(op.GetSubject()), state,
+		t.row(ops.OperationName(op.GetOperationId()), lower(op.GetKind()), orDash(op.GetSubject()), state,
 			fmt.Sprintf("%d/%d", op.GetMovesDone(), op.GetMovesTotal()), moment(op.GetStartedAt()), orDash(op.GetActor()))
 	}
 	t.print(w)

@@ -11,67 +11,56 @@ import (
 	"github.com/ister-mq/ister/admin/ops"
 )
 
-func (a *app) preflightCommand() *cobra.Command {
+func preflightGroup() *cobra.Command {
 	return newGroup("preflight", "Check whether brokers can join, leave or be restarted",
 		`Check whether brokers can join, leave or be restarted.
 
 The answer comes from the code that the change itself runs, and nothing is changed.
-Exit status 4 says that the change would be refused; each finding has its next action.`,
-		a.preflight(adminv1.PreflightRequest_JOIN, "join NODE", "Check whether a broker can become active, and get a vote",
-			`Check whether a broker can become active, and get a vote.
+Exit status 4 says that the change would be refused; each finding has its next action.`)
+}
+
+func init() {
+	change := func(name, nodes, short, long string) {
+		info := ops.Info{Command: "cluster preflight " + name + " " + nodes, Short: short, Long: long}
+		alsoAs(ops.Preflight, info, func(in *ops.PreflightInput) { in.Change = name })
+	}
+	change("join", "NODE", "Check whether a broker can become active, and get a vote",
+		`Check whether a broker can become active, and get a vote.
 
 NODE is the id of a member, whose gates are shown, or the admin address of a broker that
-was started with --join and is not a member yet.`, "4"),
-		a.preflight(adminv1.PreflightRequest_DECOMMISSION, "decommission NODE...", "Check whether brokers can be drained and removed", "", "4"),
-		a.preflight(adminv1.PreflightRequest_REMOVE, "remove NODE", "Check whether an empty broker can be removed", "", "4"),
-		a.preflight(adminv1.PreflightRequest_UPGRADE, "upgrade [NODE...]", "Check whether brokers can be restarted, one after the other", "", ""))
-}
-
-// preflight is the command of one change. Example is a node that could be given; without it none has to be.
-func (a *app) preflight(change adminv1.PreflightRequest_Change, use, short, long, example string) *cobra.Command {
-	var skip []string
-	accepted := new(fewerVoters)
-	c := &cobra.Command{
-		Use: use, Short: short, Long: long, ValidArgsFunction: a.complete(nodeIDs),
-		Args: func(command *cobra.Command, args []string) error {
-			if len(args) == 0 && example != "" {
-				return misuse(command, "missing argument NODE", fmt.Sprintf("give it, such as: %s %s", command.CommandPath(), example))
-			}
+was started with --join and is not a member yet.`)
+	change("decommission", "NODE...", "Check whether brokers can be drained and removed", "")
+	change("remove", "NODE", "Check whether an empty broker can be removed", "")
+	change("upgrade", "[NODE...]", "Check whether brokers can be restarted, one after the other", "")
+	adjusts(ops.Preflight, func(a *app, c *cobra.Command, in *ops.PreflightInput) {
+		c.ValidArgsFunction = a.complete(nodeIDs)
+		c.Args = func(_ *cobra.Command, nodes []string) error { return readNodes(c, nodes, in) }
+	})
+	prints(ops.Preflight, printPreflight)
+	exitsWith(ops.Preflight, func(r *adminv1.PreflightResponse) error {
+		if r.GetReady() {
 			return nil
-		},
-		RunE: a.run(func(c *call) error {
-			request := &adminv1.PreflightRequest{Change: change, Skip: skip}
-			for _, text := range c.args {
-				if change == adminv1.PreflightRequest_JOIN && strings.Contains(text, ":") {
-					request.NodeAddr = text
-					continue
-				}
-				var id int32
-				if err := (idValue{&id}).Set(text); err != nil {
-					return c.misuse(fmt.Sprintf("NODE %q: %v", text, err), "see cluster members")
-				}
-				request.NodeIds = append(request.NodeIds, id)
-			}
-			r, err := c.Scaling.Preflight(c.context, request)
-			if err != nil {
-				return err
-			}
-			accepted.mark(r.GetFindings())
-			if err := c.print(r, func(w io.Writer) { printPreflight(w, r) }); err != nil || r.GetReady() {
-				return err
-			}
-			return ops.Blocked("the change would be refused", r.GetFindings())
-		}),
-	}
-	skipFlag(c, &skip)
-	if change == adminv1.PreflightRequest_DECOMMISSION || change == adminv1.PreflightRequest_REMOVE {
-		accepted = acceptFewerVotersFlag(c)
-	}
-	return c
+		}
+		return ops.Blocked("the change would be refused", r.GetFindings())
+	})
 }
 
-func skipFlag(c *cobra.Command, codes *[]string) {
-	c.Flags().StringSliceVar(codes, "skip", nil, "code of a finding that does not count this time; give it once for each")
+func readNodes(c *cobra.Command, nodes []string, in *ops.PreflightInput) error {
+	if len(nodes) == 0 && in.Change != "upgrade" {
+		return misuse(c, "missing argument NODE", fmt.Sprintf("give it, such as: %s 4", c.CommandPath()))
+	}
+	for _, node := range nodes {
+		if in.Change == "join" && strings.Contains(node, ":") {
+			in.NodeAddr = node
+			continue
+		}
+		id, err := ops.ParseNodeID(node)
+		if err != nil {
+			return misuse(c, fmt.Sprintf("NODE %q: %v", node, err), "see cluster members")
+		}
+		in.NodeIDs = append(in.NodeIDs, id)
+	}
+	return nil
 }
 
 func printPreflight(w io.Writer, r *adminv1.PreflightResponse) {

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -82,7 +83,7 @@ func progressLine(look client.Progress) (stable, line string) {
 		stable = "waiting for the controller: " + shortCause(look.Err)
 		return stable, stable
 	}
-	stable = fmt.Sprintf("%s %s %s: %d/%d moves", operationName(op.GetOperationId()), lower(op.GetKind()), lower(op.GetState()), op.GetMovesDone(), op.GetMovesTotal())
+	stable = fmt.Sprintf("%s %s %s: %d/%d moves", ops.OperationName(op.GetOperationId()), lower(op.GetKind()), lower(op.GetState()), op.GetMovesDone(), op.GetMovesTotal())
 	if op.GetBytesTotal() > 0 {
 		stable += fmt.Sprintf(", %s of %s copied", size(op.GetBytesDone()), size(op.GetBytesTotal()))
 	}
@@ -105,9 +106,9 @@ func shortCause(err error) string {
 
 // wait waits for an operation to end, with progress. It returns the operation as
 // it ended; not having succeeded is an error.
-func (c *call) wait(op *adminv1.Operation) (*adminv1.Operation, error) {
+func (c *call) wait(admin *client.Client, op *adminv1.Operation) (*adminv1.Operation, error) {
 	p := newProgress(c)
-	ended, err := c.WaitOperation(c.context, op.GetOperationId(), p.show)
+	ended, err := admin.WaitOperation(c.context, op.GetOperationId(), p.show)
 	p.end()
 	ended = cmp.Or(ended, op)
 	switch {
@@ -129,9 +130,14 @@ func (c *call) wait(op *adminv1.Operation) (*adminv1.Operation, error) {
 
 // ops is the cluster with progress on standard error.
 func (c *call) ops() ops.Cluster {
-	return ops.Cluster{Client: c.Client, Follow: c.wait, Tell: func(line string) {
-		if c.output == formatTable {
-			_, _ = fmt.Fprintf(c.stderr, "%s\n", typed([]byte(line), c.command))
-		}
-	}}
+	cluster := ops.Cluster{Client: c.Client, Follow: c.wait}
+	if c.output != formatTable {
+		return cluster
+	}
+	cluster.Tell = func(line string) { _, _ = fmt.Fprintf(c.stderr, "%s\n", typed([]byte(line), c.command)) }
+	cluster.Warn = func(findings []*adminv1.Finding) {
+		isAccepted := func(f *adminv1.Finding) bool { return isSmallQuorum(f) && c.isSet(fewerVotersFlag) }
+		printFindings(c.advising(), slices.DeleteFunc(slices.Clone(findings), isAccepted))
+	}
+	return cluster
 }

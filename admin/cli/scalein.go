@@ -8,10 +8,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/ister-mq/ister/admin/adminv1"
-	"github.com/ister-mq/ister/admin/client"
+	"github.com/ister-mq/ister/admin/ops"
 )
 
-func (a *app) scaleInCommand() *cobra.Command {
+func scaleInGroup() *cobra.Command {
 	return newGroup("scale-in", "Take a broker out, by stages",
 		`Take a broker out, by stages.
 
@@ -24,115 +24,27 @@ closes their connections between requests. status waits up to half a second for 
 then lists those that are left; they do not block the removal.
 
 What is not known blocks: status names it within 3 seconds. For all of this without a
-hand there is cluster decommission.`,
-		a.scaleInLook("plan", "Show the next batch of moves, and change nothing"),
-		a.scaleInStep(adminv1.TakeScaleInStepRequest_START, "start", "Keep new replicas off a broker"),
-		a.scaleInStep(adminv1.TakeScaleInStepRequest_DRAIN, "drain", "Hand the broker's leaderships to other brokers"),
-		a.scaleInStep(adminv1.TakeScaleInStepRequest_ADVANCE, "advance", "Move the next few replicas away from the broker"),
-		a.scaleInLook("status", "Show what the broker still holds, and what keeps it from being removed"),
-		a.scaleInStep(adminv1.TakeScaleInStepRequest_CANCEL, "cancel", "Stop the scale-in and make the broker active again"),
-		a.scaleInStep(adminv1.TakeScaleInStepRequest_REMOVE, "remove", "Remove the broker from the cluster for ever"))
+hand there is cluster decommission.`)
 }
 
-func (a *app) scaleInLook(use, short string) *cobra.Command {
-	var request adminv1.GetScaleInRequest
-	var accepted *fewerVoters
-	c := &cobra.Command{
-		Use: use + " ID", Short: short, Args: noArguments, PreRunE: requireID,
-		RunE: a.run(func(c *call) error {
-			r, err := c.Scaling.GetScaleIn(c.context, &request)
-			if err != nil {
-				return err
-			}
-			accepted.mark(r.GetWarnings())
-			return c.print(r, func(w io.Writer) { printScaleIn(w, r) })
-		}),
+func init() {
+	step := func(name, short string, without ...string) {
+		info := ops.Info{Command: "cluster scale-in " + name + " ID", Short: short}
+		alsoAs(ops.ScaleIn, info, func(in *ops.ScaleInInput) { in.Step = name }, without...)
 	}
-	accepted = acceptFewerVotersFlag(c)
-	a.nodeIDFlag(c, &request.NodeId, "the broker")
-	maxMovesFlag(c, &request.MaxMoves)
-	return c
-}
-
-func (a *app) scaleInStep(step adminv1.TakeScaleInStepRequest_Step, use, short string) *cobra.Command {
-	request := adminv1.TakeScaleInStepRequest{Step: step}
-	var waits bool
-	accepted := new(fewerVoters)
-	c := &cobra.Command{
-		Use: use + " ID", Short: short, Args: noArguments, PreRunE: requireID,
-		RunE: a.run(func(c *call) error {
-			r, err := c.Scaling.TakeScaleInStep(c.context, &request)
-			if err != nil {
-				return err
-			}
-			// A drain has ended when it leads nothing that another could, and a batch when it is no longer under way.
-			isDrain, staying := step == adminv1.TakeScaleInStepRequest_DRAIN, int32(0)
-			if isDrain && waits && r.GetLeaders() > 0 {
-				if staying, err = c.ledAlone(request.GetNodeId()); err != nil {
-					return err
-				}
-			}
-			hasEnded := func() bool { return r.GetOperationId() == 0 && (!isDrain || r.GetLeaders() <= staying) }
-			if waits && !hasEnded() {
-				look := &adminv1.GetScaleInRequest{NodeId: request.GetNodeId(), MaxMoves: request.GetMaxMoves()}
-				if err := c.ops().Until(c.context, batchUnfinished, func() (bool, string, error) {
-					r, err = c.Scaling.GetScaleIn(c.context, look)
-					return hasEnded(), "", err
-				}); err != nil {
-					return err
-				}
-			}
-			accepted.mark(r.GetWarnings())
-			return c.print(r, func(w io.Writer) {
-				if step == adminv1.TakeScaleInStepRequest_CANCEL {
-					r.Blockers, r.NextCommand = nil, "" // The broker is to stay, so nothing stands in anybody's way.
-					r.Warnings = nil
-				}
-				printScaleIn(w, r)
-			})
-		}),
-	}
-	a.nodeIDFlag(c, &request.NodeId, "the broker")
-	c.Flags().StringVar(&request.Reason, "reason", "", "why, for the record")
-	if step != adminv1.TakeScaleInStepRequest_CANCEL {
-		accepted = acceptFewerVotersFlag(c)
-	}
-	switch step {
-	case adminv1.TakeScaleInStepRequest_ADVANCE:
-		maxMovesFlag(c, &request.MaxMoves)
-		c.Flags().Uint64Var(&request.Revision, "revision", 0, "start exactly the plan that was shown at this revision, or none")
-	case adminv1.TakeScaleInStepRequest_REMOVE:
-		c.Flags().Uint64Var(&request.Revision, "revision", 0, "the revision that status showed; refused when the placement has changed since")
-	}
-	if step == adminv1.TakeScaleInStepRequest_START || step == adminv1.TakeScaleInStepRequest_REMOVE {
-		skipFlag(c, &request.Skip)
-	} else {
-		waitFlag(c, &waits)
-	}
-	return c
-}
-
-// ledAlone counts the partitions that a broker leads as their only replica, among the topics that the caller may see.
-func (c *call) ledAlone(broker int32) (n int32, _ error) {
-	listed, err := c.Topics.ListTopics(c.context, &adminv1.ListTopicsRequest{BrokerId: broker})
-	if err != nil {
-		return 0, err
-	}
-	for _, t := range listed.GetTopics() {
-		if t.GetReplicationFactor() > 1 && t.GetUndersizedPartitions() == 0 {
-			continue
+	step("start", "Keep new replicas off a broker", "max-moves", "revision", "wait")
+	step("drain", "Hand the broker's leaderships to other brokers", "max-moves", "revision", "skip")
+	step("advance", "Move the next few replicas away from the broker", "skip")
+	step("cancel", "Stop the scale-in and make the broker active again", "max-moves", "revision", "skip")
+	step("remove", "Remove the broker from the cluster for ever", "max-moves", "wait")
+	printsWith(ops.ScaleIn, func(w io.Writer, _ *call, in ops.ScaleInInput, r *adminv1.ScaleIn) {
+		if in.Step == "cancel" { // The broker is to stay, so nothing stands in anybody's way.
+			r.Blockers, r.Warnings, r.NextCommand = nil, nil, ""
 		}
-		described, err := c.Topics.DescribeTopic(c.context, &adminv1.DescribeTopicRequest{Name: t.GetName()})
-		if err != nil && !client.IsReason(err, "TOPIC_NOT_FOUND") {
-			return 0, err
-		}
-		for _, p := range described.GetTopic().GetPartitions() {
-			if p.GetLeader() == broker && len(p.GetReplicas()) == 1 {
-				n++
-			}
-		}
-	}
-	return n, nil
+		printScaleIn(w, r)
+	})
+	alsoAs(ops.ScaleInStatus, ops.Info{Command: "cluster scale-in plan ID", Short: showsNextBatch}, nil)
+	prints(ops.ScaleInStatus, printScaleIn)
 }
 
 func printScaleIn(w io.Writer, r *adminv1.ScaleIn) {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/client"
+	"github.com/ister-mq/ister/admin/ops"
 	"github.com/ister-mq/ister/internal/leaf/names"
 	"github.com/ister-mq/ister/internal/leaf/text"
 	"github.com/ister-mq/ister/internal/leaf/xslices"
@@ -65,6 +66,8 @@ var (
 	groupNoun = noun{"group", "GROUP_NOT_FOUND"}
 )
 
+var nouns = map[ops.Subject]noun{ops.OfTopic: topicNoun, ops.OfGroup: groupNoun}
+
 // takeNames has a command take one or more names, which it completes from the cluster.
 func (a *app) takeNames(c *cobra.Command, of noun) *cobra.Command {
 	argument, example, complete := "NAME", topicExample, a.complete(topicNames)
@@ -105,7 +108,7 @@ func (c *call) requireOneName(flag, why string) error {
 
 // forEachName does a command for each of its arguments, in their order, and prints the outcomes.
 func (c *call) forEachName(of noun, do func(name string) (outcome, error)) error {
-	if ifExists, _ := c.command.Flags().GetBool("if-exists"); ifExists { // Without the flag it is false.
+	if c.isSet("if-exists") {
 		do = skipMissing(of, do)
 	}
 	if len(c.args) > 1 {

@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/ister-mq/ister/admin/health"
+	"github.com/ister-mq/ister/admin/ops"
 	"github.com/ister-mq/ister/internal/leaf/sleep"
 )
 
@@ -109,7 +110,7 @@ func topOf(f health.Facts, before, now map[int32]traffic) topView {
 	}
 	for _, op := range f.Operations.GetOperations() {
 		if op.GetEndedAt() == nil {
-			v.Moves = append(v.Moves, fmt.Sprintf("%s %s %s: %d of %d moves done", operationName(op.GetOperationId()), lower(op.GetKind()), lower(op.GetState()), op.GetMovesDone(), op.GetMovesTotal()))
+			v.Moves = append(v.Moves, fmt.Sprintf("%s %s %s: %d of %d moves done", ops.OperationName(op.GetOperationId()), lower(op.GetKind()), lower(op.GetState()), op.GetMovesDone(), op.GetMovesTotal()))
 		}
 	}
 	return v

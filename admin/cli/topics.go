@@ -14,6 +14,7 @@ import (
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/client"
+	"github.com/ister-mq/ister/admin/ops"
 	"github.com/ister-mq/ister/internal/leaf/plural"
 )
 
@@ -25,8 +26,8 @@ func (a *app) topicsCommand() *cobra.Command {
 
 NAME is /namespace/topic, or a bare topic of the default namespace. Kafka clients
 call /default/topic "topic" and /namespace/topic "namespace.topic".`,
-		a.topicsCreateCommand(), a.topicsListCommand(), a.topicSettingsCommand(), a.topicsDescribeCommand(), a.topicsAlterCommand(), a.topicsAddPartitionsCommand(), a.topicsSetReplicationCommand(),
-		a.topicsDeleteRecordsCommand(), a.topicsRecoverCommand(), a.topicsDeleteCommand(), a.topicsMoveCommand(),
+		a.topicsCreateCommand(), a.topicsListCommand(), a.topicSettingsCommand(), a.topicsDescribeCommand(), a.topicsAlterCommand(), a.topicsAddPartitionsCommand(),
+		a.topicsDeleteRecordsCommand(), a.topicsRecoverCommand(), a.topicsDeleteCommand(),
 		a.topicsStandbyCommand(), a.topicsPromoteCommand())
 }
 
@@ -242,7 +243,7 @@ func printTopic(w io.Writer, topic *adminv1.Topic) {
 	for _, p := range topic.GetPartitions() {
 		move := "-"
 		if p.GetOperationId() != 0 {
-			move = fmt.Sprintf("%s +%s -%s", operationName(p.GetOperationId()), set(p.GetAdding()), set(p.GetRemoving()))
+			move = fmt.Sprintf("%s +%s -%s", ops.OperationName(p.GetOperationId()), set(p.GetAdding()), set(p.GetRemoving()))
 		}
 		t.row(number(p.GetIndex()), idOrNone(p.GetLeader()), number(p.GetLeaderEpoch()), set(p.GetReplicas()), set(p.GetIsr()), move, knownNumber(p.GetLogEndOffset()), knownSize(p.GetBytes()))
 	}
@@ -291,34 +292,14 @@ func deleted(w io.Writer, name string, dryRun bool) {
 	fmt.Fprintf(w, "Deleted %s.\n", name)
 }
 
-func (a *app) topicsMoveCommand() *cobra.Command {
-	var request adminv1.MoveTopicRequest
-	var waits, explains bool
-	c := &cobra.Command{
-		Use: "move NAME", Short: "Move a topic's leadership to another broker, with --replicas also a replica",
-		Long: `Move a topic's leadership to another broker, with --replicas also a replica.
-
-Without --replicas only leadership is handed over, to a broker in the ISR. With
---replicas the broker may be one without a replica: it catches up, joins the ISR,
-and only then becomes the leader. The same request attaches to a move that is running.`,
-		Args: oneArgument("NAME", topicExample), ValidArgsFunction: a.complete(topicNames),
-		RunE: a.run(func(c *call) error {
-			request.Name = c.args[0]
-			r, err := c.Topics.MoveTopic(c.context, &request)
-			if err != nil {
-				return err
-			}
-			return c.follow("move of "+request.GetName(), r, waits, explains)
-		}),
-	}
-	c.Flags().Var(idValue{&request.ToBrokerId}, "to", "the broker to move to (default: the best other one)")
-	c.Flags().BoolVar(&request.Replicas, "replicas", false, "reassign a replica, and not only leadership")
-	_ = c.RegisterFlagCompletionFunc("to", a.complete(nodeIDs))
-	fenceFlag(c, &request.PlacementRevision)
-	dryRunFlag(c, &request.DryRun)
-	explainFlag(c, &explains, &request.DryRun)
-	waitFlag(c, &waits)
-	return c
+func init() {
+	adjusts(ops.MoveTopic, func(_ *app, c *cobra.Command, in *ops.MoveInput) { explainFlag(c, &in.DryRun) })
+	printsWith(ops.MoveTopic, func(w io.Writer, c *call, in ops.MoveInput, r *adminv1.MoveTopicResponse) {
+		c.printStarted(w, "move of "+in.Name, r)
+	})
+	printsWith(ops.SetReplication, func(w io.Writer, c *call, in ops.ReplicationInput, r *adminv1.SetReplicationResponse) {
+		c.printStarted(w, in.Name+" with "+plural.Count(in.ReplicationFactor, "replica"), r)
+	})
 }
 
 func (a *app) namespacesCommand() *cobra.Command {

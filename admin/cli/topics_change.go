@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"io"
-	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -19,44 +18,6 @@ import (
 	"github.com/ister-mq/ister/internal/leaf/userinput"
 	"github.com/ister-mq/ister/internal/leaf/xslices"
 )
-
-func (a *app) topicsSetReplicationCommand() *cobra.Command {
-	var request adminv1.SetReplicationRequest
-	var waits bool
-	c := &cobra.Command{
-		Use: "set-replication NAME N", Short: "Change the replication factor of a topic",
-		Long: `Give each partition of a topic N replicas.
-
-New replicas are spread over racks and brokers, catch up in the background, and count once
-they are in the ISR. Of too many those go first that are out of sync or share a rack.
-N cannot be less than min.insync.replicas. The same request attaches to one that is
-running; "cluster operations cancel" takes back what is not done yet.`,
-		Example: `  ister admin topics set-replication /default/orders 3 --dry-run
-  ister admin topics set-replication /default/orders 3 --wait`,
-		Args: func(c *cobra.Command, args []string) error {
-			if len(args) == 2 {
-				if n, err := userinput.Int(args[1]); err == nil && n > 0 && n <= math.MaxInt32 {
-					request.Name, request.ReplicationFactor = args[0], int32(n)
-					return nil
-				}
-			}
-			return misuse(c, "expected a topic and how many replicas it is to have", "for example "+topicExample+" 3")
-		},
-		ValidArgsFunction: a.complete(topicNames),
-		RunE: a.run(func(c *call) error {
-			r, err := c.Topics.SetReplication(c.context, &request)
-			if err != nil {
-				return err
-			}
-			what := fmt.Sprintf("%s with %s", request.GetName(), plural.Count(request.GetReplicationFactor(), "replica"))
-			return c.follow(what, r, waits, false)
-		}),
-	}
-	fenceFlag(c, &request.PlacementRevision)
-	dryRunFlag(c, &request.DryRun)
-	waitFlag(c, &waits)
-	return c
-}
 
 func (a *app) topicsDeleteRecordsCommand() *cobra.Command {
 	var request adminv1.DeleteRecordsRequest

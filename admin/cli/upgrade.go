@@ -10,24 +10,16 @@ import (
 	"github.com/ister-mq/ister/admin/ops"
 )
 
-func (a *app) upgradeCommand() *cobra.Command {
+func upgradeGroup() *cobra.Command {
 	return newGroup("upgrade", "Finish an upgrade: the format in which brokers write their data",
 		`Finish an upgrade: the format in which brokers write their data.
 
 A cluster writes at one format level, which every broker reads. Brokers with a newer
 build go on writing the old one, so that each of them can still go back. When all run
-the new build, finalize raises the level; only then new features work that need it.`,
-		a.upgradeStatusCommand(), a.finalizeCommand())
+the new build, finalize raises the level; only then new features work that need it.`)
 }
 
-func (a *app) upgradeStatusCommand() *cobra.Command {
-	return &cobra.Command{
-		Use: "status", Short: "Show the format level, and what each broker reads", Args: noArguments,
-		RunE: a.run(func(c *call) error {
-			return show(c, c.Cluster.GetUpgrade, &adminv1.GetUpgradeRequest{}, printUpgrade)
-		}),
-	}
-}
+func init() { prints(ops.UpgradeStatus, printUpgrade) }
 
 func printUpgrade(w io.Writer, r *adminv1.GetUpgradeResponse) {
 	newest := ops.NewestLevel(r)
@@ -50,31 +42,4 @@ func printUpgrade(w io.Writer, r *adminv1.GetUpgradeResponse) {
 	default:
 		fmt.Fprintf(w, "Brokers that do not read level %d have to be upgraded first.\n", newest)
 	}
-}
-
-func (a *app) finalizeCommand() *cobra.Command {
-	var request adminv1.FinalizeUpgradeRequest
-	c := &cobra.Command{
-		Use: "finalize", Short: "Raise the format level, once every broker reads it",
-		Long: `Raise the format level, once every broker reads it.
-
-Refused while a member runs a build that does not read the level; it is named. There
-is no way back: afterwards an older build refuses to start on this cluster.`,
-		Args: noArguments,
-		RunE: a.run(func(c *call) error {
-			return show(c, c.ops().Finalize, &request, func(w io.Writer, r *adminv1.FinalizeUpgradeResponse) {
-				switch {
-				case r.GetAlready():
-					fmt.Fprintf(w, "The cluster writes format level %d already; nothing was changed.\n", r.GetLevel())
-				case r.GetDryRun():
-					fmt.Fprintf(w, "Dry run: the format level would go from %d to %d; nothing was changed.\n", r.GetBefore(), r.GetLevel())
-				default:
-					fmt.Fprintf(w, "The cluster now writes format level %d; it was %d.\n", r.GetLevel(), r.GetBefore())
-				}
-			})
-		}),
-	}
-	c.Flags().Int32Var(&request.Level, "level", 0, "the level to raise to (default: the newest that the controller knows)")
-	dryRunFlag(c, &request.DryRun)
-	return c
 }

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -26,10 +25,7 @@ const watchUsual = 2 * time.Second
 // addWatch gives the commands that list something a --watch.
 func addWatch(root *cobra.Command) {
 	for _, name := range watched {
-		c, _, err := root.Find(strings.Fields(name))
-		if err != nil {
-			panic(err) // of the constant list
-		}
+		c := commandAt(root, name)
 		c.Flags().Duration("watch", 0, "show it again and again, every 2s or as often as said, until Ctrl-C")
 		c.Flags().Lookup("watch").NoOptDefVal = watchUsual.String()
 	}

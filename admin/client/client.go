@@ -12,6 +12,7 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 	"time"
 
@@ -172,6 +173,21 @@ func (c *Client) At(address string) (*Client, error) {
 		address = scheme + "://" + address
 	}
 	options.Endpoints, options.UnreachableFor = []string{address}, 0
+	return New(options)
+}
+
+// WithFallbacks returns a client with the same options that turns to further admin addresses when its own no longer
+// answer. It leaves out those that are not well formed. The caller closes it.
+func (c *Client) WithFallbacks(addresses []string) (*Client, error) {
+	options := *c.options
+	options.Endpoints = slices.Clone(options.Endpoints)
+	for _, address := range addresses {
+		if _, err := ParseEndpoint(address); err == nil {
+			options.Endpoints = append(options.Endpoints, address)
+		}
+	}
+	// The last attempt may meet a broker that has left, while the others still elect a controller.
+	options.UnreachableFor = max(options.UnreachableFor, options.RetryFor)
 	return New(options)
 }
 

@@ -5,13 +5,13 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/ister-mq/ister/admin/adminv1"
+	"github.com/ister-mq/ister/admin/ops"
 )
 
 // decommission asks for brokers that leave for one reason in one request. So the cluster judges what is left without
 // all of them, and moves no replica from one to another.
 func (o *operator) decommission(ctx context.Context, now look, actions ...Action) error {
-	request := &adminv1.DecommissionRequest{Reason: "kubernetes: " + actions[0].Why}
+	request := ops.DecommissionInput{Reason: "kubernetes: " + actions[0].Why}
 	var ids []string
 	for _, a := range actions {
 		// The claim is marked first, so that a later operator knows whose wish it was.
@@ -20,14 +20,14 @@ func (o *operator) decommission(ctx context.Context, now look, actions ...Action
 				return err
 			}
 		}
-		request.NodeIds = append(request.NodeIds, a.Node)
+		request.NodeIDs = append(request.NodeIDs, a.Node)
 		ids = append(ids, fmt.Sprint(a.Node))
 	}
 	who, leave := "broker "+ids[0], "leaves"
 	if len(ids) > 1 {
 		who, leave = "brokers "+strings.Join(ids, ", "), "leave"
 	}
-	begun, err := now.client.Cluster.Decommission(ctx, request)
+	begun, err := ops.Decommission.Call(ctx, now.client, request)
 	if err != nil {
 		o.tell(ctx, now.set, "Warning", "CannotLeave", fmt.Sprintf("%s cannot leave: %v", who, err))
 		return nil // The next pass asks again.

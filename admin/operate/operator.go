@@ -16,8 +16,8 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/types"
 
-	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/client"
+	"github.com/ister-mq/ister/admin/ops"
 	"github.com/ister-mq/ister/internal/leaf/xslices"
 )
 
@@ -286,7 +286,7 @@ func (o *operator) take(ctx context.Context, now look, a Action) error {
 	case Decommission:
 		return o.decommission(ctx, now, a)
 	case TakeBack:
-		_, err := now.client.Cluster.Decommission(ctx, &adminv1.DecommissionRequest{NodeIds: []int32{a.Node}, Cancel: true, Reason: "kubernetes: " + a.Why})
+		_, err := ops.Decommission.Call(ctx, now.client, ops.DecommissionInput{NodeIDs: []int32{a.Node}, Cancel: true, Reason: "kubernetes: " + a.Why})
 		if err != nil {
 			return err
 		}

@@ -13,6 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/ister-mq/ister/admin/adminv1"
+	"github.com/ister-mq/ister/admin/ops"
 	"github.com/ister-mq/ister/internal/leaf/certs"
 )
 
@@ -39,7 +40,7 @@ func (o *operator) keepToken(ctx context.Context, now look) error {
 		return err
 	}
 	if !good {
-		made, err := now.client.Cluster.CreateJoinToken(ctx, &adminv1.CreateJoinTokenRequest{ValidSeconds: int64(tokenValid / time.Second), Uses: tokenUses})
+		made, err := ops.CreateJoinToken.Call(ctx, now.client, ops.JoinTokenInput{Valid: tokenValid, Uses: tokenUses})
 		if err != nil {
 			return fmt.Errorf("make a join token: %w", err)
 		}

@@ -38,6 +38,12 @@ func LoadRows(before, after []*adminv1.Load) []LoadRow {
 	})
 }
 
+func loadsOfPlan(p *adminv1.Plan) []LoadRow {
+	return LoadRows(p.GetBefore().GetBrokers(), p.GetAfter().GetBrokers())
+}
+
+func loadsOfForecast(f *adminv1.Forecast) []LoadRow { return LoadRows(f.GetBefore(), f.GetAfter()) }
+
 // LoadRowOf is the row of a broker as it is.
 func LoadRowOf(l *adminv1.Load) LoadRow {
 	disk := "unknown"

@@ -10,13 +10,8 @@ import (
 	"github.com/ister-mq/ister/internal/leaf/xslices"
 )
 
-// A rebalance succeeds when it has moved all that can move. These functions tell whether that was all that it should.
-
-// The reasons of results that are not whole.
-const (
-	ReasonRebalanceIncomplete = "REBALANCE_INCOMPLETE"
-	ReasonShareIncomplete     = "SHARE_INCOMPLETE"
-)
+// ReasonShareIncomplete is the reason of a new broker that is in service without its whole share.
+const ReasonShareIncomplete = "SHARE_INCOMPLETE"
 
 // resultOf is the result that a finding explains.
 func resultOf(extent client.Extent, f *adminv1.Finding) client.Result {
@@ -30,26 +25,14 @@ func isSkippedByOutage(f *adminv1.Finding) bool {
 	return f.GetCode() == "MIN_ISR_AT_RISK" || f.GetCode() == "NOT_IN_SYNC"
 }
 
-// RebalanceResult judges a rebalance by the plan that it begins with.
-func RebalanceResult(plan *adminv1.Plan) client.Result {
-	skipped, isPartial := xslices.Find(plan.GetFindings(), isSkippedByOutage)
-	if !isPartial {
-		return client.Whole
-	}
-	r := resultOf(client.Partly, skipped)
-	r.Reason = ReasonRebalanceIncomplete
-	r.Message = fmt.Sprintf("the rebalance leaves partitions out: in %s, %s", r.Subject, r.Message)
-	return r
-}
-
 // ShareResult says whether a broker that has come into service has its share. A share that is small by design, for
-// the broker's rack or the size of its disk, is whole; the findings then explain it.
-func (c Cluster) ShareResult(ctx context.Context, id int32) (client.Result, []*adminv1.Finding) {
+// the broker's rack or the size of its disk, is whole; a warning then explains it.
+func (c Cluster) ShareResult(ctx context.Context, id int32) client.Result {
 	r := client.Result{Extent: client.Partly, Reason: ReasonShareIncomplete, Subject: fmt.Sprintf("node %d", id)}
 	why, advice, err := c.whyShareWaits(ctx, id)
 	var obstacles []*adminv1.Finding
 	if err == nil {
-		obstacles, err = c.WhyBelowShare(ctx, id)
+		obstacles, err = c.whyBelowShare(ctx, id)
 	}
 	full := slices.IndexFunc(obstacles, func(f *adminv1.Finding) bool { return f.GetCode() == "DISK_FULL" })
 	if why == "" && full >= 0 {
@@ -64,28 +47,28 @@ func (c Cluster) ShareResult(ctx context.Context, id int32) (client.Result, []*a
 	default:
 		r = client.Whole
 	}
-	return r, obstacles
+	c.warn(obstacles)
+	return r
 }
 
 // whyShareWaits names the outage or the wrong address that keeps partitions from a new broker, or nothing.
 func (c Cluster) whyShareWaits(ctx context.Context, id int32) (why, advice string, _ error) {
-	members, err := c.Cluster.ListMembers(ctx, &adminv1.ListMembersRequest{})
+	member, err := c.member(ctx, id)
 	if err != nil {
 		return "", "", err
 	}
-	member, _ := xslices.Find(members.GetMembers(), func(m *adminv1.Member) bool { return m.GetNodeId() == id })
 	if member.GetUnreachable() {
 		return "it gets that only once it answers at its advertised address",
 			"correct the address or open its port; `ister admin cluster health` names it", nil
 	}
-	status, err := c.Cluster.GetStatus(ctx, &adminv1.GetStatusRequest{})
+	status, err := Status.Send(ctx, c, None{})
 	behind, offline := status.GetUnderReplicatedPartitions(), status.GetOfflinePartitions()
 	isKnown := err == nil && behind != nil && offline != nil
 	if isKnown && behind.GetValue()+offline.GetValue() == 0 {
 		return "", "", nil // The plan below reads every partition.
 	}
-	r, err := c.Scaling.GetOnboarding(ctx, &adminv1.GetOnboardingRequest{NodeId: id, MaxMoves: 1})
-	skipped := SkippedByOutage(r)
+	r, err := Onboarding.Send(ctx, c, BatchInput{NodeID: id, MaxMoves: 1})
+	skipped := skippedByOutage(r)
 	if err != nil || len(skipped) == 0 {
 		return "", "", err
 	}
@@ -94,4 +77,40 @@ func (c Cluster) whyShareWaits(ctx context.Context, id int32) (why, advice strin
 		advice = "bring the other replicas back: it gets the rest by itself once all are in sync"
 	}
 	return fmt.Sprintf("in %s, %s", skipped[0].GetObject(), skipped[0].GetMessage()), advice, nil
+}
+
+// skippedByOutage lists the findings about partitions that a new broker cannot get, since other replicas are down.
+func skippedByOutage(r *adminv1.Onboarding) []*adminv1.Finding {
+	return xslices.Filter(r.GetPlan().GetFindings(), isSkippedByOutage)
+}
+
+// ShareObstacles lists the findings that keep replicas from a new broker itself, such as its disk or its rack.
+func ShareObstacles(r *adminv1.Onboarding) []*adminv1.Finding {
+	return xslices.Filter(r.GetPlan().GetFindings(), func(f *adminv1.Finding) bool {
+		return f.GetAbout().GetBrokerId() == r.GetNodeId() && f.GetSeverity() != adminv1.Finding_INFO
+	})
+}
+
+// whyBelowShare returns the ShareObstacles of a broker in service. They cost a plan, which it asks for only if the
+// broker has fewer replicas than the mean.
+func (c Cluster) whyBelowShare(ctx context.Context, id int32) ([]*adminv1.Finding, error) {
+	list, err := ListBrokers.Send(ctx, c, None{})
+	if err != nil {
+		return nil, err
+	}
+	var own, all, holders int32
+	for _, b := range list.GetBrokers() {
+		if b.GetBrokerId() == id {
+			own = b.GetReplicas()
+		}
+		if b.GetBrokerId() == id || b.GetReplicas() > 0 {
+			all += b.GetReplicas()
+			holders++
+		}
+	}
+	if own >= all/max(1, holders) {
+		return nil, nil
+	}
+	r, err := Onboarding.Send(ctx, c, BatchInput{NodeID: id, MaxMoves: 1})
+	return ShareObstacles(r), err
 }

@@ -47,13 +47,3 @@ func TestAComparisonSucceedsOnlyIfAllWasComparedAndIsTheSame(t *testing.T) {
 		}
 	}
 }
-
-func TestARebalanceThatSkipsPartitionsIsPartlyDone(t *testing.T) {
-	for code, want := range map[string]client.Extent{
-		"NOT_IN_SYNC": client.Partly, "MIN_ISR_AT_RISK": client.Partly, "PLAN_TRUNCATED": client.Done,
-	} {
-		if got := RebalanceResult(&adminv1.Plan{Findings: []*adminv1.Finding{{Code: code}}}); got.Extent != want {
-			t.Errorf("%s: got %+v", code, got)
-		}
-	}
-}

@@ -243,11 +243,11 @@ func remove(ctx context.Context, admin *client.Client, id int32) error {
 // unloaded and holds nothing: then the removal decides.
 func tryRemove(ctx context.Context, admin *client.Client, id int32) error {
 	// An unload that has ended badly leaves the word to the removal, too.
-	r, err := ops.Cluster{Client: admin}.Drain(ctx, id)
+	r, err := ops.Unload.Do(ctx, ops.Cluster{Client: admin}, ops.UnloadInput{BrokerID: id})
 	if err != nil && client.AsRefusal(err) == nil && !client.Ended(r.GetOperation().GetState()) {
 		return fmt.Errorf("unload it: %w", err)
 	}
-	if _, err := admin.Cluster.RemoveNode(ctx, &adminv1.RemoveNodeRequest{NodeId: id, Reason: "the scenario that added it ended"}); err != nil {
+	if _, err := ops.RemoveNode.Call(ctx, admin, ops.RemoveNodeInput{NodeID: id, Reason: "the scenario that added it ended"}); err != nil {
 		return fmt.Errorf("remove it: %w", err)
 	}
 	return nil

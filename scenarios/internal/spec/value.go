@@ -86,6 +86,9 @@ func FromValue(value map[string]any, target any) error {
 	return nil
 }
 
+// SetValue is FromValue for the one field that target points to.
+func SetValue(target, value any) error { return setValue(reflect.ValueOf(target).Elem(), value) }
+
 func setValue(field reflect.Value, given any) error {
 	switch {
 	case field.Kind() == reflect.Slice:

@@ -16,6 +16,7 @@ import (
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/client"
+	"github.com/ister-mq/ister/admin/ops"
 	"github.com/ister-mq/ister/scenarios/internal/load"
 	"github.com/ister-mq/ister/scenarios/internal/spec"
 	"github.com/ister-mq/ister/setups"
@@ -251,7 +252,7 @@ var attempts = []attempt{
 		return err
 	}},
 	{"balance the brokers", []string{"admin", "operator"}, func(ctx context.Context, who *person) error {
-		_, err := who.admin.Brokers.Rebalance(ctx, &adminv1.RebalanceRequest{DryRun: true})
+		_, err := ops.Rebalance.Call(ctx, who.admin, ops.RebalanceInput{DryRun: true})
 		return err
 	}},
 	{"make an admin", []string{"admin"}, func(ctx context.Context, who *person) error {

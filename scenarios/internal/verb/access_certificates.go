@@ -29,6 +29,7 @@ import (
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/client"
+	"github.com/ister-mq/ister/admin/ops"
 	"github.com/ister-mq/ister/internal/leaf/certs"
 	"github.com/ister-mq/ister/scenarios/internal/spec"
 	"github.com/ister-mq/ister/setups"
@@ -168,7 +169,7 @@ func accessIntrude(ctx context.Context, env *ProcessEnv, in accessMisuseInputs) 
 	defer root.Close()
 	who := &intruder{env: env.ClusterEnv, authority: authority, nodes: env.Cluster.Brokers()[0].Raft}
 
-	token, err := root.Cluster.CreateJoinToken(ctx, &adminv1.CreateJoinTokenRequest{Uses: 1})
+	token, err := ops.CreateJoinToken.Call(ctx, root, ops.JoinTokenInput{Uses: 1})
 	if err != nil {
 		return out, fmt.Errorf("make a join token: %w", err)
 	}
@@ -238,7 +239,7 @@ func joinAndLeave(ctx context.Context, env *ProcessEnv, root *client.Client, joi
 	if info, err = own.NodeInfo(ctx); err != nil {
 		return info, err
 	}
-	if _, err := root.Cluster.Decommission(ctx, &adminv1.DecommissionRequest{NodeIds: []int32{info.Node}, Reason: "scenario"}); err != nil {
+	if _, err := ops.Decommission.Call(ctx, root, ops.DecommissionInput{NodeIDs: []int32{info.Node}, Reason: "scenario"}); err != nil {
 		return info, fmt.Errorf("remove %s: %w", b.Name, err)
 	}
 	return info, poll(ctx, lookEvery, func() (bool, string, error) {

@@ -1,7 +1,6 @@
 package verb
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"sort"
@@ -57,14 +56,10 @@ type planOutputs struct {
 }
 
 type rebalanceOutputs struct {
-	Operation    int64   `json:"operation" doc:"id of the operation, 0 when there was nothing to do"`
-	State        string  `json:"state" doc:"how the operation ended; none when there was nothing to do"`
-	Moves        int64   `json:"moves" doc:"partitions in the plan"`
-	ReplicaMoves int64   `json:"replica_moves" doc:"replicas that move to another broker"`
-	LeaderMoves  int64   `json:"leader_moves" doc:"partitions that get another leader"`
-	Before       string  `json:"before" doc:"leaders per broker before"`
-	After        string  `json:"after" doc:"leaders per broker as planned"`
-	TookMS       float64 `json:"took_ms" doc:"until the operation ended"`
+	Operation int64  `json:"operation" doc:"id of the operation, 0 when there was nothing to do"`
+	State     string `json:"state" doc:"how the operation ended; none when there was nothing to do"`
+	planOutputs
+	TookMS float64 `json:"took_ms" doc:"until the operation ended"`
 }
 
 type balanceOutputs struct {
@@ -80,21 +75,19 @@ type balanceOutputs struct {
 
 func init() {
 	define(meta{
-		name: "broker.activate", main: "broker", needs: []setups.Ability{setups.AbilityAdmin}, risk: spec.Additive, doc: "Let a broker take replicas and leaders.",
+		op: ops.Activate.Entry, main: "broker", doc: "Let a broker take replicas and leaders.",
 		command: "ister admin brokers activate {node_id} --reason '{reason}'",
 		note:    "{state}",
 	}, activate, nil)
 	define(meta{
-		name: "broker.unload", main: "broker", needs: []setups.Ability{setups.AbilityAdmin}, risk: spec.Disruptive, disturbs: true,
+		op: ops.Unload.Entry, main: "broker",
 		doc:     "Drain a broker of its leaders and replicas, and wait until that is done.",
 		command: "ister admin brokers unload {node_id} --wait",
 		note:    "{certificate}",
 		done:    outcomes{waited(isTrue("drained", "certificate", "empty", "leaders", "replicas"))},
-	}, unload, func(ctx context.Context, env *ClusterEnv, in nodeInputs, before unloadOutputs) (unloadOutputs, error) {
-		return before, certificate(ctx, env, in.NodeID, &before)
-	})
+	}, unload, certifyAgain)
 	define(meta{
-		name: "brokers.rebalance", needs: []setups.Ability{setups.AbilityAdmin}, risk: spec.Disruptive, disturbs: true,
+		op:      ops.Rebalance.Entry,
 		doc:     "Spread leaders and replicas over the active brokers, and wait until that is done.",
 		command: "ister admin brokers rebalance[ --max-moves {max_moves}] --wait",
 		note:    "{state}, replica moves {replica_moves}, leader moves {leader_moves}",
@@ -107,7 +100,7 @@ func init() {
 		note:    "replica moves {replica_moves}, leader moves {leader_moves}",
 	}, planRebalance, nil)
 	define(meta{
-		name: "brokers.balance", needs: []setups.Ability{setups.AbilityAdmin}, risk: spec.ReadOnly,
+		op:      ops.Balance.Entry,
 		doc:     "Report how evenly leaders and replicas are spread over the active brokers.",
 		command: "ister admin brokers balance --output json",
 		note:    "{vector}",
@@ -116,23 +109,18 @@ func init() {
 
 func stateName(s adminv1.Node_State) string { return strings.ToLower(s.String()) }
 
-func activate(ctx context.Context, env *ClusterEnv, in activateInputs) (activateOutputs, error) {
-	var out activateOutputs
-	call := func(admin *client.Client) error {
-		answer, err := admin.Brokers.Activate(ctx, &adminv1.ActivateRequest{BrokerId: int32(in.NodeID), Reason: in.Reason})
-		if err != nil {
-			return fmt.Errorf("activate node %d: %w", in.NodeID, err)
-		}
-		out = activateOutputs{State: stateName(answer.GetBroker().GetState()), Already: answer.GetAlready()}
-		return nil
-	}
+func activate(ctx context.Context, env *ClusterEnv, in activateInputs) (out activateOutputs, _ error) {
 	err := ops.Cluster{Tell: env.Say}.Until(ctx, "", func() (bool, string, error) {
-		err := insist(ctx, env, ops.Passing, call)
+		r, err := perform(ctx, env, ops.Activate, ops.StateInput{BrokerID: int32(in.NodeID), Reason: in.Reason}, ops.Passing...)
 		// A node that was admitted a moment ago is refused until it has registered. Other conflicts last.
 		if client.IsReason(err, "NODE_STATE_CONFLICT") && isJoining(ctx, env, in.NodeID) {
 			return false, "waiting: " + err.Error(), nil
 		}
-		return true, "", err
+		if err != nil {
+			return true, "", fmt.Errorf("activate node %d: %w", in.NodeID, err)
+		}
+		out = activateOutputs{State: stateName(r.GetBroker().GetState()), Already: r.GetAlready()}
+		return true, "", nil
 	})
 	return out, err
 }
@@ -143,19 +131,6 @@ func isJoining(ctx context.Context, env *ClusterEnv, id int64) bool {
 	return err == nil && b != nil && b.GetState() == adminv1.Node_JOINING
 }
 
-// awaitOperation waits for an operation, which was requested at asked, and returns how it ended.
-func awaitOperation(ctx context.Context, env *ClusterEnv, asked time.Time, op *adminv1.Operation) (*adminv1.Operation, string, error) {
-	if op.GetOperationId() != 0 {
-		underWay(ctx)
-	}
-	admin, err := env.Admin()
-	if err == nil {
-		op, err = ops.Cluster{Client: admin}.Finish(ctx, op)
-		operationEnded(ctx, asked, op)
-	}
-	return op, stateOf(op), err
-}
-
 func stateOf(op *adminv1.Operation) string {
 	if op == nil {
 		return "none"
@@ -164,38 +139,27 @@ func stateOf(op *adminv1.Operation) string {
 }
 
 func unload(ctx context.Context, env *ClusterEnv, in nodeInputs) (unloadOutputs, error) {
-	admin, err := env.Admin()
-	if err != nil {
-		return unloadOutputs{}, err
-	}
 	start := time.Now()
-	follow := func(op *adminv1.Operation) (*adminv1.Operation, error) {
-		op, _, err := awaitOperation(ctx, env, start, op)
-		return op, err
-	}
-	answer, err := ops.Cluster{Client: admin, Follow: follow}.Drain(ctx, int32(in.NodeID))
-	plan, ended := answer.GetPlan(), answer.GetOperation()
+	r, err := perform(ctx, env, ops.Unload, ops.UnloadInput{BrokerID: int32(in.NodeID)})
+	plan, ended := r.GetPlan(), r.GetOperation()
 	out := unloadOutputs{Operation: int64(ended.GetOperationId()), BytesMoved: plan.GetBytesMoved(), ReplicaMoves: int64(plan.GetReplicaMoves()), LeaderMoves: int64(plan.GetLeaderMoves())}
 	out.State, out.Moves, out.TookMS = stateOf(ended), int64(ended.GetMovesDone()), since(start)
-	if err != nil {
+	// The outcome drained fails the run for an incomplete unload, unless the file expects that or waits on.
+	if err != nil && !client.IsReason(err, ops.ReasonUnloadIncomplete) {
 		return out, fmt.Errorf("unload node %d: %w", in.NodeID, err)
 	}
-	out.certify(answer.GetCertificate())
+	out.certify(r.GetCertificate())
 	return out, nil
 }
 
-// certificate reads the drain certificate of a broker into out.
-func certificate(ctx context.Context, env *ClusterEnv, id int64, out *unloadOutputs) error {
-	admin, err := env.Admin()
+// certifyAgain reads the drain certificate of a broker that was unloaded.
+func certifyAgain(ctx context.Context, env *ClusterEnv, in nodeInputs, out unloadOutputs) (unloadOutputs, error) {
+	r, err := perform(ctx, env, ops.Certificate, ops.BrokerInput{BrokerID: int32(in.NodeID)})
 	if err != nil {
-		return err
+		return out, fmt.Errorf("drain certificate of node %d: %w", in.NodeID, err)
 	}
-	answer, err := admin.Brokers.GetDrainCertificate(ctx, &adminv1.GetDrainCertificateRequest{BrokerId: int32(id)})
-	if err != nil {
-		return fmt.Errorf("drain certificate of node %d: %w", id, err)
-	}
-	out.certify(answer.GetCertificate())
-	return nil
+	out.certify(r.GetCertificate())
+	return out, nil
 }
 
 func (out *unloadOutputs) certify(c *adminv1.DrainCertificate) {
@@ -223,45 +187,28 @@ func rebalance(ctx context.Context, env *ClusterEnv, in rebalanceInputs) (out re
 
 func rebalanceOnce(ctx context.Context, env *ClusterEnv, in rebalanceInputs) (rebalanceOutputs, error) {
 	start := time.Now()
-	planned, answer, err := requestRebalance(ctx, env, &adminv1.RebalanceRequest{MaxMoves: int32(in.MaxMoves)})
-	if err != nil {
-		return rebalanceOutputs{}, err
+	r, err := perform(ctx, env, ops.Rebalance, ops.RebalanceInput{MaxMoves: int32(in.MaxMoves)})
+	if r == nil {
+		return rebalanceOutputs{}, fmt.Errorf("rebalance: %w", err)
 	}
-	operation := answer.GetOperation()
-	out := rebalanceOutputs{
-		Operation: int64(operation.GetOperationId()), Moves: planned.Moves, ReplicaMoves: planned.ReplicaMoves, LeaderMoves: planned.LeaderMoves,
-		Before: planned.Before, After: planned.After,
-	}
-	_, out.State, err = awaitOperation(ctx, env, start, operation)
-	out.TookMS = since(start)
-	return out, cmp.Or(err, ops.RebalanceResult(answer.GetPlan()).Err())
+	sayWarnings(env, r.GetPlan().GetFindings())
+	op := r.GetOperation()
+	return rebalanceOutputs{int64(op.GetOperationId()), stateOf(op), outputsOfPlan(env, r.GetPlan()), since(start)}, err
 }
 
 func planRebalance(ctx context.Context, env *ClusterEnv, in rebalanceInputs) (planOutputs, error) {
-	planned, _, err := requestRebalance(ctx, env, &adminv1.RebalanceRequest{DryRun: true, MaxMoves: int32(in.MaxMoves)})
-	return planned, err
+	r, err := perform(ctx, env, ops.Rebalance, ops.RebalanceInput{MaxMoves: int32(in.MaxMoves), DryRun: true})
+	if err != nil {
+		return planOutputs{}, fmt.Errorf("rebalance: %w", err)
+	}
+	return outputsOfPlan(env, r.GetPlan()), nil
 }
 
-// requestRebalance asks for a rebalance and returns its plan, and the whole answer.
-func requestRebalance(
-	ctx context.Context, env *ClusterEnv, request *adminv1.RebalanceRequest,
-) (planOutputs, *adminv1.RebalanceResponse, error) {
-	admin, err := env.Admin()
-	if err != nil {
-		return planOutputs{}, nil, err
-	}
-	answer, err := admin.Brokers.Rebalance(ctx, request)
-	if err != nil {
-		return planOutputs{}, nil, fmt.Errorf("rebalance: %w", err)
-	}
-	plan := answer.GetPlan()
-	if !request.GetDryRun() {
-		sayWarnings(env, plan.GetFindings())
-	}
+func outputsOfPlan(env *ClusterEnv, plan *adminv1.Plan) planOutputs {
 	return planOutputs{
 		Moves: int64(len(plan.GetMoves())), ReplicaMoves: int64(plan.GetReplicaMoves()), LeaderMoves: int64(plan.GetLeaderMoves()),
 		Before: leaderVector(env, plan.GetBefore()), After: leaderVector(env, plan.GetAfter()),
-	}, answer, nil
+	}
 }
 
 func leaderVector(env *ClusterEnv, b *adminv1.Balance) string {
@@ -279,7 +226,7 @@ func balanceVector(env *ClusterEnv, b *adminv1.Balance, count func(*adminv1.Load
 }
 
 func balance(ctx context.Context, env *ClusterEnv, admin *client.Client, _ none) (balanceOutputs, error) {
-	answer, err := admin.Brokers.GetBalance(ctx, &adminv1.GetBalanceRequest{})
+	answer, err := ops.Balance.Call(ctx, admin, ops.BalanceInput{})
 	if err != nil {
 		return balanceOutputs{}, fmt.Errorf("balance: %w", err)
 	}

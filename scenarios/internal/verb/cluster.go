@@ -111,31 +111,31 @@ func init() {
 		main:    "brokers",
 	}, clusterStart, nil)
 	define(meta{
-		name: "cluster.add_node", needs: []setups.Ability{setups.AbilityAdmin}, risk: spec.Additive, doc: "Admit a broker that waits to be added, as a learner.",
+		op: ops.AddNode.Entry, doc: "Admit a broker that waits to be added, as a learner.",
 		command: "ister admin cluster add-node --node-addr http://{address}",
 		note:    "node id {node_id}, role {role}",
 	}, addNode, nil)
 	define(meta{
-		name: "cluster.promote", main: "broker", needs: []setups.Ability{setups.AbilityAdmin}, risk: spec.Additive,
+		op: ops.PromoteNode.Entry, main: "broker",
 		doc: "Make a learner a voter. It waits until the node is reachable and caught up, and no other change is " +
 			"pending.",
 		command: "ister admin cluster promote-node {node_id}",
 		note:    "voters {voters}",
 	}, promote, nil)
 	define(meta{
-		name: "cluster.transfer", main: "broker", needs: []setups.Ability{setups.AbilityAdmin}, risk: spec.Disruptive, disturbs: true, doc: "Hand the controller role to a voter, and wait until it has it.",
+		op: ops.TransferLeadership.Entry, main: "broker", doc: "Hand the controller role to a voter, and wait until it has it.",
 		command: "ister admin cluster transfer-leadership --to {node_id}",
 		note:    "from {from}, to {to}",
 	}, transfer, nil)
 	define(meta{
-		name: "cluster.remove", main: "broker", needs: []setups.Ability{setups.AbilityAdmin}, risk: spec.Destructive, disturbs: true,
+		op: ops.RemoveNode.Entry, main: "broker",
 		doc:     "Remove an empty broker from the cluster for good. That is refused while it has replicas.",
 		command: "ister admin cluster remove-node {node_id}",
 		note:    "voters {voters}, was controller {was_controller}",
 		done:    outcomes{isTrue("removed", "")},
 	}, remove, nil)
 	define(meta{
-		name: "cluster.status", needs: []setups.Ability{setups.AbilityAdmin}, risk: spec.ReadOnly,
+		op: ops.Status.Entry,
 		doc: "Report the controller, the voters, the brokers, and how many partitions are offline or " +
 			"under-replicated.",
 		command: "ister admin cluster status",
@@ -246,15 +246,11 @@ func addNode(ctx context.Context, env *ClusterEnv, in addNodeInputs) (addNodeOut
 		}
 	}
 	// The runner may reach a new broker before the controller does, as while Kubernetes routes its Service.
-	var answer *adminv1.AddNodeResponse
 	var passing []string
 	if address != in.Address {
 		passing = []string{"NODE_UNREACHABLE"}
 	}
-	err := insist(ctx, env, passing, func(admin *client.Client) (err error) {
-		answer, err = admin.Cluster.AddNode(ctx, &adminv1.AddNodeRequest{NodeAddr: "http://" + address})
-		return err
-	})
+	answer, err := perform(ctx, env, ops.AddNode, ops.AddNodeInput{NodeAddr: "http://" + address}, passing...)
 	if err != nil {
 		return addNodeOutputs{}, fmt.Errorf("add the node at %s: %w", address, err)
 	}
@@ -277,27 +273,6 @@ func roleName(r adminv1.Member_Role) string {
 	}
 }
 
-// patience waits for gates to open. It tells of each reason once.
-type patience struct {
-	env  *ClusterEnv
-	told string
-}
-
-// gated reports whether err is such a refusal, and there is still time.
-func (p *patience) gated(ctx context.Context, err error) bool {
-	for _, reason := range ops.Passing {
-		if !client.IsReason(err, reason) || ctx.Err() != nil {
-			continue
-		}
-		if reason != p.told {
-			p.env.Say("waiting: " + err.Error())
-		}
-		p.told = reason
-		return true
-	}
-	return false
-}
-
 // insist makes a call, and again while its refusal goes away by itself. Brokers may come and go meanwhile.
 func insist(ctx context.Context, env *ClusterEnv, reasons []string, call func(*client.Client) error) error {
 	return ops.Cluster{Tell: env.Say}.Insist(ctx, reasons, func() error {
@@ -311,17 +286,11 @@ func insist(ctx context.Context, env *ClusterEnv, reasons []string, call func(*c
 
 func promote(ctx context.Context, env *ClusterEnv, in nodeInputs) (votersOutputs, error) {
 	start := time.Now()
-	var out votersOutputs
-	err := insist(ctx, env, ops.Passing, func(admin *client.Client) error {
-		answer, err := admin.Cluster.PromoteNode(ctx, &adminv1.PromoteNodeRequest{NodeId: int32(in.NodeID)})
-		if err != nil {
-			return fmt.Errorf("promote node %d: %w", in.NodeID, err)
-		}
-		out = votersOutputs{Voters: int64s(answer.GetVoters()), Count: int64(len(answer.GetVoters())), Already: answer.GetAlready()}
-		return nil
-	})
-	out.TookMS = since(start)
-	return out, err
+	r, err := perform(ctx, env, ops.PromoteNode, ops.RoleInput{NodeID: int32(in.NodeID)}, ops.Passing...)
+	if err != nil {
+		err = fmt.Errorf("promote node %d: %w", in.NodeID, err)
+	}
+	return votersOutputs{int64s(r.GetVoters()), int64(len(r.GetVoters())), since(start), r.GetAlready()}, err
 }
 
 func transfer(ctx context.Context, env *ClusterEnv, in nodeInputs) (transferOutputs, error) {
@@ -332,11 +301,7 @@ func transfer(ctx context.Context, env *ClusterEnv, in nodeInputs) (transferOutp
 	}
 	out := transferOutputs{From: before.Controller}
 	if before.Controller != in.NodeID {
-		admin, err := env.Admin()
-		if err == nil {
-			_, err = admin.Cluster.TransferLeadership(ctx, &adminv1.TransferLeadershipRequest{ToNodeId: int32(in.NodeID)})
-		}
-		if err != nil {
+		if _, err := perform(ctx, env, ops.TransferLeadership, ops.TransferInput{To: int32(in.NodeID)}); err != nil {
 			return out, fmt.Errorf("transfer the controller role to node %d: %w", in.NodeID, err)
 		}
 	}
@@ -366,7 +331,7 @@ func remove(ctx context.Context, env *ClusterEnv, in removeInputs) (removeOutput
 	start := time.Now()
 	out := removeOutputs{WasController: before.Controller == in.NodeID}
 	err = ops.Cluster{Tell: env.Say}.Insist(ctx, ops.Passing, func() error {
-		answer, err := admin.Cluster.RemoveNode(ctx, &adminv1.RemoveNodeRequest{NodeId: int32(in.NodeID), Reason: in.Reason})
+		answer, err := ops.RemoveNode.Call(ctx, admin, ops.RemoveNodeInput{NodeID: int32(in.NodeID), Reason: in.Reason})
 		if err != nil {
 			out.Refusals++
 			return fmt.Errorf("remove node %d: %w", in.NodeID, err)
@@ -393,7 +358,7 @@ func status(ctx context.Context, env *ClusterEnv, _ none) (statusOutputs, error)
 	wait, cancel := context.WithTimeout(ctx, controllerWait)
 	defer cancel()
 	err = poll(wait, lookEvery, func() (bool, string, error) {
-		s, err = admin.Cluster.GetStatus(ctx, &adminv1.GetStatusRequest{})
+		s, err = ops.Status.Call(ctx, admin, ops.None{})
 		return s.GetUnderReplicatedPartitions() != nil, "no controller answers", err
 	})
 	if err != nil {

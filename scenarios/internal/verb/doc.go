@@ -9,6 +9,7 @@
 //
 //	doc.go           this page
 //	verb.go          Verb, the registry, rendering of commands
+//	operation.go  the verbs that follow from the operations of admin/ops
 //	outcome.go       whether a step did what its verb's name says, and why it was refused
 //	commandline.go  lists, loops and variants in the command of a verb
 //	env.go           what a verb works on, and its parts

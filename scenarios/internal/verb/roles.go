@@ -35,7 +35,7 @@ var (
 	// inputsForBrokers are the inputs, of any verb, whose text names a broker.
 	inputsForBrokers = []string{"broker", "brokers", "via", "only", "peer", "replaces", "leaving"}
 	// inputsForNodes are the inputs that `broker` stands for in a verb that has both.
-	inputsForNodes = []string{"node_id", "to"}
+	inputsForNodes = []string{"node_id", "broker_id", "to"}
 	// takeSeveral are the verbs whose `broker` may be several brokers, besides the faults and their undoing.
 	takeSeveral = []string{"replica.damage", "broker.wipe"}
 	// removeBrokers are the verbs that, after a crash, are about the broker that crashed.

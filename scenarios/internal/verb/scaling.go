@@ -65,7 +65,7 @@ func init() {
 		core: true,
 	}, join, nil)
 	define(meta{
-		name: "cluster.decommission", needs: []setups.Ability{setups.AbilityAdmin}, risk: spec.Destructive, disturbs: true,
+		op: ops.Decommission.Entry,
 		doc: "Drain brokers, remove them for good, and wait until their processes have ended. With cancel, stop " +
 			"their decommission instead.",
 		command: "[for i in $(seq {flips}); do ister admin cluster decommission <ids of {brokers}>; " +
@@ -81,11 +81,7 @@ func join(ctx context.Context, env *ProcessEnv, in joinInputs) (joinOutputs, err
 	if !ok {
 		return joinOutputs{}, &EnvironmentError{errors.New("brokers of this setup cannot join by themselves")}
 	}
-	admin, err := env.Admin()
-	if err != nil {
-		return joinOutputs{}, err
-	}
-	token, err := admin.Cluster.CreateJoinToken(ctx, &adminv1.CreateJoinTokenRequest{Uses: int32(in.Brokers)})
+	token, err := perform(ctx, env.ClusterEnv, ops.CreateJoinToken, ops.JoinTokenInput{Uses: int32(in.Brokers)})
 	if err != nil {
 		return joinOutputs{}, fmt.Errorf("make a join token: %w", err)
 	}
@@ -141,22 +137,20 @@ func join(ctx context.Context, env *ProcessEnv, in joinInputs) (joinOutputs, err
 	return out, err
 }
 
-// awaitInService waits as `ister admin brokers add --wait` does: until nodes have their share, and enough of them vote.
+// awaitInService waits and judges as `ister admin brokers add --wait` does.
 func awaitInService(ctx context.Context, env *ClusterEnv, ids []int64) error {
 	admin, err := env.Admin()
 	if err != nil {
 		return err
 	}
+	cluster := ops.Cluster{Client: admin, Warn: func(found []*adminv1.Finding) { sayWarnings(env, found) }}
 	for _, id := range ids {
-		cluster := ops.Cluster{Client: admin}
 		if err := cluster.WaitInService(ctx, int32(id)); err != nil {
 			return err
 		}
-		obstacles, err := cluster.WhyBelowShare(ctx, int32(id))
-		if err != nil { // The broker is in service all the same.
-			env.Say(fmt.Sprintf("it is unknown whether node %d has its share: %v", id, err))
+		if err := cluster.ShareResult(ctx, int32(id)).Err(); err != nil {
+			return err
 		}
-		sayWarnings(env, obstacles)
 	}
 	return nil
 }
@@ -188,25 +182,21 @@ func countOf(all, some []int64) int {
 
 func decommission(ctx context.Context, env *ClusterEnv, in decommissionInputs) (decommissionOutputs, error) {
 	var out decommissionOutputs
-	request := &adminv1.DecommissionRequest{Cancel: in.Cancel, Reason: "scenario"}
+	request := ops.DecommissionInput{Cancel: in.Cancel, Reason: "scenario"}
 	for _, name := range in.Brokers {
 		id, err := env.nodeID(ctx, name)
 		if err != nil {
 			return out, err
 		}
 		out.NodeIDs = append(out.NodeIDs, id)
-		request.NodeIds = append(request.NodeIds, int32(id))
+		request.NodeIDs = append(request.NodeIDs, int32(id))
 	}
 	before, err := status(ctx, env, none{})
 	if err != nil {
 		return out, err
 	}
 	out.WasController = countOf(out.NodeIDs, []int64{before.Controller}) > 0
-	admin, err := env.Admin()
-	if err != nil {
-		return out, err
-	}
-	held, err := admin.Cluster.GetDecommission(ctx, &adminv1.GetDecommissionRequest{NodeIds: request.GetNodeIds()})
+	held, err := perform(ctx, env, ops.Departures, ops.DeparturesInput{NodeIDs: request.NodeIDs})
 	if err != nil {
 		return out, fmt.Errorf("see what %s hold: %w", strings.Join(in.Brokers, ", "), err)
 	}
@@ -215,16 +205,16 @@ func decommission(ctx context.Context, env *ClusterEnv, in decommissionInputs) (
 	}
 	start := time.Now()
 	var answer *adminv1.DecommissionResponse // the latest
-	ask := func(r *adminv1.DecommissionRequest) error {
+	ask := func(r ops.DecommissionInput) error {
 		return insist(ctx, env, ops.Passing, func(admin *client.Client) (err error) {
-			answer, err = admin.Cluster.Decommission(ctx, r)
+			answer, err = ops.Decommission.Call(ctx, admin, r)
 			return err
 		})
 	}
 	gone := false // where they are to leave, they may be empty before they are taken back, and leave at once
 	for flip := int64(0); flip < in.Flips && !gone; flip++ {
 		for _, back := range []bool{false, true} {
-			err := ask(&adminv1.DecommissionRequest{NodeIds: request.GetNodeIds(), Cancel: back})
+			err := ask(ops.DecommissionInput{NodeIDs: request.NodeIDs, Cancel: back})
 			isTooLate := client.IsReason(err, "NODE_STATE_CONFLICT") || client.IsReason(err, "NODE_REMOVED")
 			if gone = back && !in.Cancel && isTooLate; err != nil && !gone {
 				return out, fmt.Errorf("decommission %s, taken back %v: %w", strings.Join(in.Brokers, ", "), back, err)
@@ -249,7 +239,7 @@ func decommission(ctx context.Context, env *ClusterEnv, in decommissionInputs) (
 	case in.Cancel:
 		err = activeBrokers(wait, env, out.NodeIDs)
 	case !in.Begin:
-		err = awaitGone(wait, env, in.Brokers, request.GetNodeIds())
+		err = awaitGone(wait, env, in.Brokers, request.NodeIDs)
 	}
 	out.TookMS = since(start)
 	if err != nil {

@@ -8,10 +8,9 @@ import (
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/client"
+	"github.com/ister-mq/ister/admin/ops"
 	"github.com/ister-mq/ister/internal/leaf/sleep"
 	"github.com/ister-mq/ister/internal/leaf/xslices"
-	"github.com/ister-mq/ister/scenarios/internal/spec"
-	"github.com/ister-mq/ister/setups"
 )
 
 type preflightInputs struct {
@@ -62,37 +61,31 @@ type scaleInOutputs struct {
 }
 
 func init() {
-	needs := []setups.Ability{setups.AbilityAdmin}
 	define(meta{
-		name: "cluster.preflight", needs: needs, risk: spec.ReadOnly,
+		op:      ops.Preflight.Entry,
 		doc:     "Report what would block a join, a removal or an upgrade, and change nothing.",
 		command: "ister admin cluster preflight {change}[ {nodes}]", note: "ready {ready}, blockers {blockers}, {first}",
 	}, withAdmin(preflight), nil)
 	define(meta{
-		name: "cluster.onboard", needs: needs, risk: spec.Disruptive, disturbs: true,
+		op:  ops.Onboard.Entry,
 		doc: "Move a new broker's share of the replicas to it, in small batches.",
 		command: "ister admin cluster onboarding advance {node_id} --max-moves {max_moves} --wait; " +
 			"<again until it has its share>",
 		note: "batches {batches}, moves {moves}, replicas {replicas}",
 	}, withAdmin(onboard), nil)
 	define(meta{
-		name: "cluster.scale_in", needs: needs, risk: spec.Destructive, disturbs: true,
+		op:      ops.ScaleIn.Entry,
 		doc:     "Take one step of removing a broker in stages, or cancel the removal, and wait until that is done.",
 		command: "ister admin cluster scale-in {step} {node_id}", note: "{state}, replicas {replicas}, safe {safe}, {codes}",
 	}, scaleIn, nil)
 }
 
-var preflightChanges = map[string]adminv1.PreflightRequest_Change{
-	"join": adminv1.PreflightRequest_JOIN, "decommission": adminv1.PreflightRequest_DECOMMISSION,
-	"remove": adminv1.PreflightRequest_REMOVE, "upgrade": adminv1.PreflightRequest_UPGRADE,
-}
-
 func preflight(ctx context.Context, _ *ClusterEnv, admin *client.Client, in preflightInputs) (preflightOutputs, error) {
-	request := &adminv1.PreflightRequest{Change: preflightChanges[in.Change]}
+	request := ops.PreflightInput{Change: in.Change}
 	for _, id := range in.Nodes {
-		request.NodeIds = append(request.NodeIds, int32(id))
+		request.NodeIDs = append(request.NodeIDs, int32(id))
 	}
-	r, err := admin.Scaling.Preflight(ctx, request)
+	r, err := ops.Preflight.Call(ctx, admin, request)
 	if err != nil {
 		return preflightOutputs{}, fmt.Errorf("preflight of %s: %w", in.Change, err)
 	}
@@ -118,7 +111,7 @@ func onboard(ctx context.Context, _ *ClusterEnv, admin *client.Client, in onboar
 	var out onboardOutputs
 	id, moves := int32(in.NodeID), int32(in.MaxMoves)
 	for {
-		now, err := admin.Scaling.GetOnboarding(ctx, &adminv1.GetOnboardingRequest{NodeId: id, MaxMoves: moves})
+		now, err := ops.Onboarding.Call(ctx, admin, ops.BatchInput{NodeID: id, MaxMoves: moves})
 		if err != nil {
 			return out, fmt.Errorf("look at the onboarding of node %d: %w", id, err)
 		}
@@ -136,16 +129,16 @@ func onboard(ctx context.Context, _ *ClusterEnv, admin *client.Client, in onboar
 			return out, fmt.Errorf("node %d cannot get its share: %s; %s", id, b[0].GetMessage(), b[0].GetRemedy())
 		}
 		revision := now.GetPlan().GetPlacementRevision()
-		request := &adminv1.OnboardRequest{NodeId: id, MaxMoves: moves, Step: adminv1.OnboardRequest_START, PlacementRevision: revision}
+		request := ops.OnboardInput{NodeID: id, MaxMoves: moves, PlacementRevision: revision}
 		if out.Batches == 0 { // a plan that was not shown, or is not of now, must not be started
 			request.PlacementRevision = revision - 1
-			_, err := admin.Scaling.Onboard(ctx, request)
+			_, err := ops.Onboard.Call(ctx, admin, request)
 			if r := client.AsRefusal(err); r != nil {
 				out.Stale = r.Reason
 			}
 			request.PlacementRevision = revision
 		}
-		switch _, err := admin.Scaling.Onboard(ctx, request); {
+		switch _, err := ops.Onboard.Do(ctx, ops.Cluster{Client: admin}, request); {
 		case client.IsReason(err, "STALE_REVISION"):
 			continue // something else moved: plan again
 		case err != nil:
@@ -156,56 +149,47 @@ func onboard(ctx context.Context, _ *ClusterEnv, admin *client.Client, in onboar
 	}
 }
 
-var scaleInSteps = map[string]adminv1.TakeScaleInStepRequest_Step{
-	"start": adminv1.TakeScaleInStepRequest_START, "drain": adminv1.TakeScaleInStepRequest_DRAIN, "advance": adminv1.TakeScaleInStepRequest_ADVANCE,
-	"cancel": adminv1.TakeScaleInStepRequest_CANCEL, "remove": adminv1.TakeScaleInStepRequest_REMOVE,
-}
-
-func scaleIn(ctx context.Context, env *ClusterEnv, in scaleInInputs) (scaleInOutputs, error) {
+func scaleIn(ctx context.Context, env *ClusterEnv, in scaleInInputs) (out scaleInOutputs, _ error) {
 	start := time.Now()
-	var out scaleInOutputs
-	request := &adminv1.TakeScaleInStepRequest{NodeId: int32(in.NodeID), Step: scaleInSteps[in.Step], MaxMoves: int32(in.MaxMoves), Reason: "scenario"}
-	waits := patience{env: env}
-	err := poll(ctx, lookEvery, func() (bool, string, error) {
-		admin, err := env.Admin() // another one when the broker that was asked has left
+	request := ops.ScaleInInput{NodeID: int32(in.NodeID), Step: in.Step, MaxMoves: int32(in.MaxMoves), Reason: "scenario"}
+	// step looks, and takes the step on what it has seen.
+	step := func(admin *client.Client) (isDone bool, waitsFor string, _ error) {
+		now, err := ops.ScaleInStatus.Call(ctx, admin, ops.BatchInput{NodeID: request.NodeID, MaxMoves: request.MaxMoves})
 		if err != nil {
 			return false, "", err
 		}
-		now, err := admin.Scaling.GetScaleIn(ctx, &adminv1.GetScaleInRequest{NodeId: request.GetNodeId(), MaxMoves: request.GetMaxMoves()})
-		if err != nil {
-			return false, "", fmt.Errorf("look at the scale-in of node %d: %w", in.NodeID, err)
-		}
 		out.read(now)
-		out.TookMS = since(start)
-		if in.Step == "status" || in.Step == "remove" && now.GetRemoved() || in.Step == "advance" && now.GetReplicas() == 0 && now.GetOperationId() == 0 {
+		isEmpty := now.GetReplicas() == 0 && now.GetOperationId() == 0
+		switch {
+		case in.Step == "status", in.Step == "remove" && now.GetRemoved(), in.Step == "advance" && isEmpty:
 			return true, "", nil
-		}
-		if now.GetOperationId() != 0 && in.Step != "cancel" {
+		case now.GetOperationId() != 0 && in.Step != "cancel":
 			return false, fmt.Sprintf("a batch is under way, %d replicas are left", now.GetReplicas()), nil
+		case in.Step == "remove", in.Step == "advance":
+			request.Revision = now.GetRevision()
 		}
-		request.Revision = now.GetRevision()
-		if in.Step != "remove" && in.Step != "advance" {
-			request.Revision = 0
-		}
-		after, err := admin.Scaling.TakeScaleInStep(ctx, request)
-		if client.IsReason(err, "STALE_REVISION") || err != nil && waits.gated(ctx, err) {
-			return false, err.Error(), nil
-		}
+		after, err := ops.ScaleIn.Do(ctx, ops.Cluster{Client: admin}, request)
 		if err != nil {
-			return false, "", fmt.Errorf("scale-in %s of node %d: %w", in.Step, in.NodeID, err)
+			return false, "", err
 		}
 		out.read(after)
-		out.TookMS = since(start)
-		switch in.Step {
-		case "advance":
+		if in.Step == "advance" {
 			out.Batches++
-			return false, fmt.Sprintf("%d replicas are left", after.GetReplicas()), nil
-		case "drain":
-			return after.GetLeaders() == 0, fmt.Sprintf("it leads %d partitions", after.GetLeaders()), nil
 		}
-		return true, "", nil
+		return in.Step != "advance", fmt.Sprintf("%d replicas are left", after.GetReplicas()), nil
+	}
+	err := poll(ctx, lookEvery, func() (isDone bool, waitsFor string, err error) {
+		err = env.insist(ctx, append([]string{"STALE_REVISION"}, ops.Passing...), func(admin *client.Client) (err error) {
+			isDone, waitsFor, err = step(admin)
+			return err
+		})
+		return isDone, waitsFor, err
 	})
-	return out, err
+	out.TookMS = since(start)
+	if err != nil {
+		return out, fmt.Errorf("scale-in %s of node %d: %w", in.Step, in.NodeID, err)
+	}
+	return out, nil
 }
 
 func (out *scaleInOutputs) read(r *adminv1.ScaleIn) {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/client"
+	"github.com/ister-mq/ister/admin/ops"
 	"github.com/ister-mq/ister/internal/leaf/userinput"
 	"github.com/ister-mq/ister/internal/leaf/xslices"
 	"github.com/ister-mq/ister/scenarios/internal/spec"
@@ -149,7 +150,7 @@ func init() {
 		note:    "leader {leader}, replicas {replicas}, isr {isr}",
 	}, topicDescribe, nil)
 	define(meta{
-		name: "topic.move", needs: []setups.Ability{setups.AbilityAdmin}, risk: spec.Disruptive, disturbs: true,
+		op:      ops.MoveTopic.Entry,
 		doc:     "Move a topic's leaders to another broker, or also its replicas, and wait until that is done.",
 		command: "ister admin topics move {name}[ --to {to}][ --replicas?replicas] --wait",
 		note:    "{summary}",
@@ -354,29 +355,13 @@ func topicMove(ctx context.Context, env *ClusterEnv, in moveInputs) (moveOutputs
 		return moveOutputs{}, err
 	}
 	out := moveOutputs{From: before.Leader, EpochBefore: before.Epoch, Before: before.Replicas}
-	admin, err := env.Admin()
-	if err != nil {
-		return out, err
-	}
 	start := time.Now()
-	request := &adminv1.MoveTopicRequest{Name: in.Name, ToBrokerId: int32(in.To), Replicas: in.Replicas}
-	var answer *adminv1.MoveTopicResponse
-	err = poll(ctx, lookEvery, func() (done bool, waitingFor string, err error) {
-		answer, err = admin.Topics.MoveTopic(ctx, request)
-		// On a busy machine a sound broker may be fenced for a moment, and a balancing move may hold a partition.
-		if client.IsReason(err, "NODE_UNREACHABLE") || client.IsReason(err, "OPERATION_CONFLICT") {
-			return false, err.Error(), nil
-		}
-		return true, "", err
-	})
+	// On a busy machine a sound broker may be fenced for a moment, and a balancing move may hold a partition.
+	r, err := perform(ctx, env, ops.MoveTopic, ops.MoveInput{Name: in.Name, ToBrokerID: int32(in.To), Replicas: in.Replicas},
+		"NODE_UNREACHABLE", "OPERATION_CONFLICT")
+	out.Operation, out.State, out.TookMS = int64(r.GetOperation().GetOperationId()), stateOf(r.GetOperation()), since(start)
 	if err != nil {
 		return out, fmt.Errorf("move topic %s: %w", in.Name, err)
-	}
-	out.Operation = int64(answer.GetOperation().GetOperationId())
-	_, out.State, err = awaitOperation(ctx, env, start, answer.GetOperation())
-	out.TookMS = since(start)
-	if err != nil {
-		return out, err
 	}
 	after, err := topicDescribe(ctx, env, topicInputs{in.Name})
 	if err != nil {

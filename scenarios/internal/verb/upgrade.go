@@ -156,7 +156,7 @@ func upgradeStatus(ctx context.Context, env *ClusterEnv, admin *client.Client, _
 }
 
 func upgradeFinalize(ctx context.Context, _ *ClusterEnv, admin *client.Client, _ none) (finalizeOutputs, error) {
-	r, err := ops.Cluster{Client: admin}.Finalize(ctx, &adminv1.FinalizeUpgradeRequest{})
+	r, err := ops.Finalize.Call(ctx, admin, ops.FinalizeInput{})
 	if err != nil {
 		return finalizeOutputs{}, fmt.Errorf("finalize the upgrade: %w", err)
 	}

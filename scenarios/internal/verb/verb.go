@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ister-mq/ister/admin/ops"
 	"github.com/ister-mq/ister/internal/leaf/xslices"
 	"github.com/ister-mq/ister/scenarios/internal/spec"
 	"github.com/ister-mq/ister/setups"
@@ -32,7 +33,7 @@ type Verb struct {
 }
 
 // registry is every verb by name; filled by this package's variables and init.
-var registry = map[string]*Verb{}
+var registry = plainVerbs()
 
 // Registry implements spec.Verbs.
 type Registry struct{}
@@ -60,6 +61,9 @@ func Lookup(name string) (*Verb, bool) {
 
 // meta is what define is told besides the functions.
 type meta struct {
+	// op is the admin operation that the verb performs. It gives the name, the risk, the needs and disturbs.
+	op *ops.Entry
+
 	name, doc, command string
 	// note is the summary of a step that was done, with {output} for outputs. Its
 	// parts are separated by commas; a part whose output is not set is left out.
@@ -87,27 +91,13 @@ func (m meta) mainInput(inputs spec.Type) string {
 func define[P part, In, Out any](
 	m meta, run func(context.Context, P, In) (Out, error), poll func(context.Context, P, In, Out) (Out, error),
 ) {
-	if _, taken := registry[m.name]; taken {
-		panic("verb: " + m.name + " is defined twice")
-	}
 	var in In
 	var out Out
-	v := &Verb{
-		Signature: spec.Signature{Name: m.name, Doc: m.doc, Risk: m.risk, Inputs: spec.TypeOf(in), Outputs: spec.TypeOf(out), Pollable: m.risk == spec.ReadOnly || poll != nil},
-		Command:   m.command, note: m.note, Disturbs: m.disturbs, Needs: m.needs,
+	v := newVerb(m, spec.TypeOf(in), spec.TypeOf(out))
+	if _, taken := registry[v.Name]; taken && m.op == nil {
+		panic("verb: " + v.Name + " is defined twice")
 	}
-	v.addDomains()
-	v.Alone = slices.Contains(alone, m.name)
-	v.Main, v.Undo, v.Done, v.Core = m.mainInput(v.Inputs), m.undo, m.done, m.core
-	for _, name := range outputsOf(m.note) {
-		if _, ok := v.Outputs.Field(name); !ok {
-			panic("verb: the note of " + m.name + " names " + name + ", which is no output of it")
-		}
-	}
-	for _, ability := range m.needs {
-		v.Limits.Links = v.Limits.Links || ability == setups.AbilityCutOff || ability == setups.AbilitySlow
-		v.Limits.Disk = v.Limits.Disk || ability == setups.AbilityFillDisk
-	}
+	v.Pollable = v.Pollable || poll != nil
 	v.run = func(ctx context.Context, env *Env, with map[string]any) (any, error) {
 		var in In
 		if err := spec.FromValue(with, &in); err != nil {
@@ -124,7 +114,32 @@ func define[P part, In, Out any](
 			return poll(ctx, partOf[P](env), in, before.(Out))
 		}
 	}
-	registry[m.name] = v
+	registry[v.Name] = v
+}
+
+// newVerb is a verb without its functions.
+func newVerb(m meta, inputs, outputs spec.Type) *Verb {
+	if m.op != nil {
+		m.name, m.risk, m.needs = m.op.Verb, spec.Risk(m.op.Risk), []setups.Ability{setups.AbilityAdmin}
+		m.disturbs = m.risk == spec.Disruptive || m.risk == spec.Destructive
+	}
+	v := &Verb{
+		Signature: spec.Signature{Name: m.name, Doc: m.doc, Risk: m.risk, Inputs: inputs, Outputs: outputs, Pollable: m.risk == spec.ReadOnly},
+		Command:   m.command, note: m.note, Disturbs: m.disturbs, Needs: m.needs,
+	}
+	v.addDomains()
+	v.Alone = slices.Contains(alone, m.name)
+	v.Main, v.Undo, v.Done, v.Core = m.mainInput(v.Inputs), m.undo, m.done, m.core
+	for _, name := range outputsOf(m.note) {
+		if _, ok := v.Outputs.Field(name); !ok {
+			panic("verb: the note of " + m.name + " names " + name + ", which is no output of it")
+		}
+	}
+	for _, ability := range m.needs {
+		v.Limits.Links = v.Limits.Links || ability == setups.AbilityCutOff || ability == setups.AbilitySlow
+		v.Limits.Disk = v.Limits.Disk || ability == setups.AbilityFillDisk
+	}
+	return v
 }
 
 // Call is one use of a verb in a run: it keeps what the verb returned, so that

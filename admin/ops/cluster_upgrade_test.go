@@ -44,7 +44,7 @@ func TestFinalizeIsRefusedWhileTheControllerIsOlderThanAnotherBroker(t *testing.
 		"two brokers are upgraded":   {[]int32{6, 5, 6}, 0, "by every member: node 2 (version v) reads 1 to 5;"},
 	} {
 		cluster := Cluster{Client: &client.Client{Cluster: oldController{highest: c.highest}}}
-		answer, err := cluster.Finalize(t.Context(), &adminv1.FinalizeUpgradeRequest{Level: c.level})
+		answer, err := Finalize.Do(t.Context(), cluster, FinalizeInput{Level: c.level})
 		isRefused := client.IsReason(err, "FORMAT_LEVEL_NOT_READ_BY_ALL") && strings.Contains(fmt.Sprint(err), c.refusal)
 		if c.refusal == "" && !answer.GetAlready() || c.refusal != "" && !isRefused {
 			t.Errorf("%s: got %v, %v", name, answer, err)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/ister-mq/ister/admin/client"
 )
@@ -70,4 +71,21 @@ func TestAWaitThatIsEndedNamesTheLastRefusal(t *testing.T) {
 			}
 		}
 	}
+}
+
+func TestEachPassingRefusalIsToldOfOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		behind := &client.Refusal{Reason: "NODE_NOT_CAUGHT_UP", Message: "node 4 is 7 entries behind"}
+		pending := &client.Refusal{Reason: "MEMBERSHIP_CHANGE_PENDING", Message: "another change is under way"}
+		lasting := errors.New("no refusal")
+		answers, said := []error{behind, behind, pending, pending, behind, lasting}, []string(nil)
+		c := Cluster{Tell: func(line string) { said = append(said, line) }}
+		err := c.Insist(t.Context(), Passing, func() (err error) {
+			err, answers = answers[0], answers[1:]
+			return err
+		})
+		if err != lasting || len(said) != 3 || !strings.Contains(said[1], "another change") {
+			t.Errorf("got %v, and said %q", err, said)
+		}
+	})
 }

@@ -57,6 +57,10 @@ func (oneMember) Decommission(context.Context, *adminv1.DecommissionRequest) (*a
 	return &adminv1.DecommissionResponse{Warnings: []*adminv1.Finding{{Code: "QUORUM_SMALL"}, {Code: "CAPACITY_AT_RISK"}}}, nil
 }
 
+func (oneMember) AddNode(context.Context, *adminv1.AddNodeRequest) (*adminv1.AddNodeResponse, error) {
+	return &adminv1.AddNodeResponse{NodeId: 4}, nil
+}
+
 func (oneMember) GetDecommission(context.Context, *adminv1.GetDecommissionRequest) (*adminv1.GetDecommissionResponse, error) {
 	return &adminv1.GetDecommissionResponse{}, nil
 }
@@ -73,14 +77,6 @@ func TestTheWaitForAJoinEndsWhenTheBrokerIsTakenOutOfService(t *testing.T) {
 				}
 			})
 		}
-	}
-}
-
-func TestAReplacementWarnsOfTooLittleCapacity(t *testing.T) {
-	c := Cluster{Client: &client.Client{Cluster: oneMember{state: adminv1.Node_ACTIVE}}}
-	r, err := c.WaitReplacing(t.Context(), 3, &adminv1.AddNodeResponse{NodeId: 4, Replaces: 3})
-	if got := r.GetWarnings(); err != nil || len(got) != 1 || got[0].GetCode() != "CAPACITY_AT_RISK" {
-		t.Errorf("got %v and %v", got, err)
 	}
 }
 
@@ -140,14 +136,18 @@ func (warnsBeforehand) Decommission(context.Context, *adminv1.DecommissionReques
 	return &adminv1.DecommissionResponse{}, nil
 }
 
+func TestAReplacementWarnsOfTooLittleCapacity(t *testing.T) {
+	c := Cluster{Client: &client.Client{Cluster: oneMember{state: adminv1.Node_ACTIVE}}}
+	r, err := Replace.Send(t.Context(), c, ReplaceInput{BrokerID: 3, NodeAddr: "new:1"})
+	if got := r.GetWarnings(); err != nil || len(got) != 1 || got[0].GetCode() != "CAPACITY_AT_RISK" {
+		t.Errorf("got %v and %v", got, err)
+	}
+}
+
 func TestAReplacementWarnsAsItsDryRunDoes(t *testing.T) {
 	for _, state := range []adminv1.Node_State{adminv1.Node_ACTIVE, adminv1.Node_CORDONED} {
 		c := Cluster{Client: &client.Client{Cluster: warnsBeforehand{oneMember{state: state}}}}
-		added, err := c.Replace(t.Context(), 3, "new:1", false)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if r, err := c.WaitReplacing(t.Context(), 3, added); len(r.GetWarnings()) != 1 {
+		if r, err := Replace.Send(t.Context(), c, ReplaceInput{BrokerID: 3, NodeAddr: "new:1"}); len(r.GetWarnings()) != 1 {
 			t.Errorf("%s: got %v and %v", state, r, err)
 		}
 	}

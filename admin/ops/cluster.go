@@ -1,6 +1,3 @@
-// Package ops is how every Go front end adds, replaces, drains and removes brokers, and waits for it: the CLI, the MCP
-// server, scenario verbs and setups. It checks nothing that the controller checks, since curl and the console would
-// lack such a check. A wait that ends with its context changes nothing: the controller goes on.
 package ops
 
 import (
@@ -10,10 +7,11 @@ import (
 	"slices"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/client"
 	"github.com/ister-mq/ister/internal/leaf/sleep"
-	"github.com/ister-mq/ister/internal/leaf/xslices"
 )
 
 // lookEvery is the time between two looks at the cluster.
@@ -24,8 +22,39 @@ type Cluster struct {
 	*client.Client
 	// Tell, if set, gets a line whenever a wait has something new to say.
 	Tell func(line string)
+	// Warn, if set, gets findings that should be seen before a wait, or that explain a result.
+	Warn func([]*adminv1.Finding)
 	// Follow, if set, takes the place of Finish.
-	Follow func(*adminv1.Operation) (*adminv1.Operation, error)
+	Follow func(*client.Client, *adminv1.Operation) (*adminv1.Operation, error)
+}
+
+func (c Cluster) warn(findings []*adminv1.Finding) {
+	if c.Warn != nil && len(findings) > 0 {
+		c.Warn(findings)
+	}
+}
+
+// withAllMembers is c with a client that turns to the other members, and then to the coming brokers, when the given
+// ones no longer answer. The caller closes it.
+func (c Cluster) withAllMembers(ctx context.Context, coming []string) (Cluster, error) {
+	r, err := Members.Send(ctx, c, None{})
+	if err != nil && client.AsRefusal(err) == nil { // A caller who may not list members still has the given brokers.
+		return c, err
+	}
+	var others []string
+	for _, m := range r.GetMembers() {
+		if !m.GetFenced() {
+			others = append(others, m.GetAdminAddress())
+		}
+	}
+	c.Client, err = c.WithFallbacks(append(others, coming...))
+	return c, err
+}
+
+// overwrite makes r what a later response is.
+func overwrite(r, later proto.Message) {
+	proto.Reset(r)
+	proto.Merge(r, later)
 }
 
 // Until calls look until it is done or fails, and tells what it waits for. When ctx ends first, its error is wrapped in
@@ -96,24 +125,4 @@ func withRefusal(err error, earlier *client.Refusal) error {
 		return &both
 	}
 	return fmt.Errorf("%w%s", err, words)
-}
-
-// Blocked is the refusal that the change would get whose dry run gave these findings. The first error among them gives
-// the reason and the advice. That none is named does not make a change safe.
-func Blocked(message string, found []*adminv1.Finding) *client.Refusal {
-	r := &client.Refusal{
-		Kind: adminv1.Refusal_PRECONDITION, Reason: "UNKNOWN_HEALTH", Message: message,
-		Advice: "look at the cluster's health",
-	}
-	if f := FirstError(found); f != nil {
-		r.Reason, r.Subject, r.Advice = f.GetCode(), f.GetObject(), f.GetRemedy()
-		r.About, r.Next = f.GetAbout(), f.GetNext()
-	}
-	return r
-}
-
-// FirstError is the first finding that blocks, or nil.
-func FirstError(found []*adminv1.Finding) *adminv1.Finding {
-	first, _ := xslices.Find(found, func(f *adminv1.Finding) bool { return f.GetSeverity() == adminv1.Finding_ERROR })
-	return first
 }

@@ -1,4 +1,4 @@
-package mcp
+package ops
 
 import (
 	"strings"
@@ -11,7 +11,7 @@ func TestBrokerThatAnOutageLeavesEmptyIsNotSaidToHaveItsShare(t *testing.T) {
 	t.Parallel()
 	for _, code := range []string{"MIN_ISR_AT_RISK", "NOT_IN_SYNC"} {
 		plan := &adminv1.Plan{Findings: []*adminv1.Finding{{Code: code, Severity: adminv1.Finding_WARNING}}}
-		said := describeShare(&adminv1.Onboarding{NodeId: 4, Balanced: true, Plan: plan})
+		said := DescribeShare(&adminv1.Onboarding{NodeId: 4, Balanced: true, Plan: plan})
 		if !strings.HasPrefix(said, "has 0 replicas") || !strings.Contains(said, code) {
 			t.Errorf("with %s the broker %s", code, said)
 		}

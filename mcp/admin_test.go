@@ -22,7 +22,7 @@ var plausible = map[string]map[string]any{
 	"brokers_replace": {"broker_id": 3, "node_addr": "127.0.0.1:50054"}, "brokers_activate": {"broker_id": 1}, "brokers_cordon": {"broker_id": 1}, "brokers_uncordon": {"broker_id": 1}, "topics_describe": {"name": "/default/orders"},
 	"topics_create": {"name": "/default/new"}, "topics_delete": {"name": "/default/orders"}, "topics_move": {"name": "/default/orders"},
 	"topics_alter": {"name": "/default/orders", "config": map[string]any{"retention.ms": "60000"}}, "topics_add_partitions": {"name": "/default/orders", "partitions": 201},
-	"topics_set_replication": {"name": "/default/orders", "replication_factor": 2}, "topics_delete_records": {"name": "/default/orders", "everything": true},
+	"topics_set_replication": {"name": "/default/orders", "replication_factor": 2}, "topics_delete_records": {"name": "/default/orders", "partition": 0, "everything": true},
 	"cluster_preflight": {"change": "upgrade"}, "cluster_onboarding": {"node_id": 4}, "cluster_onboard": {"node_id": 4},
 	"cluster_scale_in_status": {"node_id": 4}, "cluster_scale_in": {"node_id": 4, "step": "remove"},
 	"cluster_decommission": {"node_id": 3}, "cluster_decommission_cancel": {"node_id": 3},
@@ -64,11 +64,7 @@ func TestNothingIsChangedWithoutAPlan(t *testing.T) {
 				t.Errorf("%s: the plan is cut", row.name)
 			}
 			done := c.ok(next["tool"].(string), next["args"].(map[string]any))
-			want := 1
-			if row.name == "brokers_replace" { // it adds one and removes one
-				want = 2
-			}
-			if done["status"] != statusDone || len(cluster.made()) != before+want {
+			if done["status"] != statusDone || len(cluster.made()) != before+1 {
 				t.Errorf("%s: with its plan_id: %v, changes %v", row.name, done["summary"], cluster.made()[before:])
 			}
 		}

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/ister-mq/ister/admin/ops"
 	"github.com/ister-mq/ister/internal/leaf/advice"
 	"github.com/ister-mq/ister/internal/leaf/text"
 )
@@ -15,17 +16,18 @@ import (
 // The cluster writes its advice for a terminal, with commands in backquotes. An agent has no terminal, so each command
 // becomes the tool that does the same, or is marked as a person's.
 
-// quotedName is a name that a client chose, for a sentence of this server. In quotes it cannot pass for the server's
-// own words. The name is as the admin API gives it.
-func quotedName(name string) string { return strconv.Quote(abridge(text.Show(text.Decode(name)))) }
-
-// commandTools are the commands whose tool is not called like them, with _ between the words.
-var commandTools = map[string]string{
-	"cluster health": "diagnose_health", "brokers add": "cluster_add_node", "brokers remove": "cluster_decommission",
-	"cluster operations list": "operations_list", "cluster operations show": "operations_show",
-	"cluster operations cancel": "operations_cancel", "cluster join-tokens create": "cluster_join_token",
-	"verify": "replicas_verify",
-}
+// commandTools are the tools of commands. One that is not here is called like its command, with _ between the words.
+var commandTools = func() map[string]string {
+	tools := map[string]string{
+		"cluster health": "diagnose_health", "brokers remove": ops.Decommission.Tool, "verify": "replicas_verify",
+	}
+	for _, op := range ops.Table() {
+		if op.Command != "" && op.Tool != "" {
+			tools[op.Path()] = op.Tool
+		}
+	}
+	return tools
+}()
 
 // flagArguments are the flags whose argument is not called like them.
 var flagArguments = map[string]string{"with": "node_addr", "to": "to_broker_id"}
@@ -181,5 +183,5 @@ func withQuoted(sentence, name string) string {
 	if !strings.Contains(shown, " ") || strings.Contains(sentence, strconv.Quote(text.Decode(name))) {
 		return sentence
 	}
-	return strings.ReplaceAll(sentence, shown, quotedName(name))
+	return strings.ReplaceAll(sentence, shown, ops.QuotedName(name))
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/client"
+	"github.com/ister-mq/ister/admin/ops"
 	"github.com/ister-mq/ister/internal/leaf/plural"
 	"github.com/ister-mq/ister/internal/leaf/sleep"
 )
@@ -88,7 +89,7 @@ func lagOf(g *adminv1.Group) groupLag {
 }
 
 func (g groupLag) String() string {
-	name := "group " + quotedName(g.GroupID)
+	name := "group " + ops.QuotedName(g.GroupID)
 	if g.Lag == nil {
 		return "the lag of " + name + " is not known"
 	}

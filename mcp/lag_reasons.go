@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/ister-mq/ister/admin/adminv1"
+	"github.com/ister-mq/ister/admin/ops"
 	"github.com/ister-mq/ister/internal/leaf/plural"
 	"github.com/ister-mq/ister/internal/leaf/text"
 )
@@ -111,7 +112,7 @@ func (w *watchedGroup) standstills() []lagReason {
 				Code: "OPEN_TRANSACTION",
 				Message: fmt.Sprintf("the transaction of %s has been open for %s in %s; "+
 					"read_committed consumers wait for it",
-					quotedName(id), w.now.Sub(t.GetStartedAt().AsTime()).Round(time.Second), partitionsIn(ps)),
+					ops.QuotedName(id), w.now.Sub(t.GetStartedAt().AsTime()).Round(time.Second), partitionsIn(ps)),
 				Remedy: "let its producer end it, or a person runs: ister admin transactions abort " +
 					text.Word(abridge(text.Decode(id))),
 			})

@@ -4,7 +4,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ister-mq/ister/admin/client"
 	"github.com/ister-mq/ister/admin/health"
+	"github.com/ister-mq/ister/admin/ops"
 )
 
 // An agent tells its user the summary, so that has to name what keeps replicas from moving.
@@ -34,9 +36,13 @@ func TestSummariesNameWhatKeepsReplicasFromMoving(t *testing.T) {
 	}
 	in, err := validate(s.find(addNodeName), mustJSON(map[string]any{"node_addr": "127.0.0.1:4"}))
 	must(t, err)
-	added, err := s.changeAndWait(t.Context(), in)
+	added, err := s.replanAndChange(t.Context(), in, "")
 	must(t, err)
 	check(addNodeName, added.summary)
+	if !client.IsReason(added.failed, ops.ReasonShareIncomplete) {
+		t.Errorf("a broker with a full disk was added with the error %v", added.failed)
+	}
+	c.fails(addNodeName, map[string]any{"node_addr": "127.0.0.1:4"}, ops.ReasonShareIncomplete)
 }
 
 func TestAnUnknownResultIsAnErrorThatKeepsWhatWasFound(t *testing.T) {
@@ -87,4 +93,13 @@ func TestToolsThatFollowWorkLeadOn(t *testing.T) {
 			}
 		}
 	}
+}
+
+func TestADeletionThatAPartitionDoesNotConfirmIsAnError(t *testing.T) {
+	t.Parallel()
+	cluster := newStub(t)
+	c, _ := overPipes(t, newTestServer(t, func(c *Config) { c.Endpoints = []string{cluster.url} }), revisions[2])
+	call := map[string]any{"tool": "topics_delete_records", "args": map[string]any{"name": "orders", "everything": true}}
+	_, call["args"] = firstNext(c.ok(callName, call))
+	c.fails(callName, call, "DELETION_INCOMPLETE")
 }

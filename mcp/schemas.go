@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/ister-mq/ister/admin/client"
+	"github.com/ister-mq/ister/admin/ops"
 	"github.com/ister-mq/ister/internal/leaf/plural"
 	"github.com/ister-mq/ister/internal/leaf/xslices"
 	schemas "github.com/ister-mq/ister/internal/schema"
@@ -208,7 +209,7 @@ func planSchemaDelete(ctx context.Context, s *Server, in input) (*effect, error)
 	}
 	return &effect{
 		what:    map[string]any{"deletes_from": subject, "versions_hash": hash(versions), "permanent": isPermanent},
-		summary: fmt.Sprintf("%s of %s will be %s", plural.Count(len(versions), "version"), quotedName(subject), how),
+		summary: fmt.Sprintf("%s of %s will be %s", plural.Count(len(versions), "version"), ops.QuotedName(subject), how),
 	}, nil
 }
 
@@ -246,7 +247,7 @@ func planSubjectSettings(ctx context.Context, s *Server, in input) (*effect, err
 	}
 	of := "the registry"
 	if subject := in.text("subject"); subject != "" {
-		of = quotedName(subject)
+		of = ops.QuotedName(subject)
 	}
 	to := subjectSettings{cmp.Or(in.text("compatibility"), now.Level), cmp.Or(in.text("mode"), now.Mode)}
 	return &effect{

@@ -178,7 +178,7 @@ func (s *stub) GetBalance(context.Context, *adminv1.GetBalanceRequest) (*adminv1
 }
 
 func (s *stub) GetDrainCertificate(_ context.Context, r *adminv1.GetDrainCertificateRequest) (*adminv1.GetDrainCertificateResponse, error) {
-	return &adminv1.GetDrainCertificateResponse{Certificate: &adminv1.DrainCertificate{BrokerId: r.GetBrokerId(), State: adminv1.Node_ACTIVE, Replicas: 9}}, nil
+	return &adminv1.GetDrainCertificateResponse{Certificate: &adminv1.DrainCertificate{BrokerId: r.GetBrokerId(), State: adminv1.Node_ACTIVE, Replicas: 9, Drained: s.isQuick}}, nil
 }
 
 // obstacles are what keeps replicas from moving.
@@ -363,9 +363,11 @@ func (s *stub) DeleteRecords(_ context.Context, r *adminv1.DeleteRecordsRequest)
 	if !r.GetDryRun() {
 		s.changed("delete records of " + r.GetName())
 	}
-	return &adminv1.DeleteRecordsResponse{DryRun: r.GetDryRun(), Partitions: []*adminv1.DeletedRecords{
-		{LogStartBefore: wrapperspb.Int64(2), LogStartAfter: wrapperspb.Int64(10)}, {Partition: 1, Error: "NOT_LEADER: the partition has no leader"},
-	}}, nil
+	partitions := []*adminv1.DeletedRecords{{LogStartBefore: wrapperspb.Int64(2), LogStartAfter: wrapperspb.Int64(10)}}
+	if len(r.GetPartitions()) == 0 {
+		partitions = append(partitions, &adminv1.DeletedRecords{Partition: 1, Error: "NOT_LEADER: the partition has no leader"})
+	}
+	return &adminv1.DeleteRecordsResponse{DryRun: r.GetDryRun(), Partitions: partitions}, nil
 }
 
 func (s *stub) ListNamespaces(context.Context, *adminv1.ListNamespacesRequest) (*adminv1.ListNamespacesResponse, error) {

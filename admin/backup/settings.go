@@ -12,6 +12,7 @@ import (
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/client"
+	"github.com/ister-mq/ister/admin/ops"
 	"github.com/ister-mq/ister/internal/leaf/text"
 )
 
@@ -158,7 +159,7 @@ func (r *restore) restoreSettings(ctx context.Context) error {
 }
 
 func (r *restore) createNamespace(ctx context.Context, name string) error {
-	_, err := r.Admin.Namespaces.CreateNamespace(ctx, &adminv1.CreateNamespaceRequest{Name: name})
+	_, err := ops.CreateNamespace.Call(ctx, r.Admin, ops.CreateNamespaceInput{Name: name})
 	if err != nil && !client.IsReason(err, "NAMESPACE_EXISTS") {
 		return fmt.Errorf("create namespace %s: %w", name, err)
 	}
@@ -182,8 +183,8 @@ func (r *restore) setGroupSettings(ctx context.Context, wanted map[string]map[st
 		if len(lacking) == 0 {
 			continue
 		}
-		request := &adminv1.AlterGroupRequest{GroupId: text.Encode(group), Config: lacking}
-		if _, err := r.Admin.Groups.AlterGroup(ctx, request); err != nil {
+		request := ops.AlterGroupInput{GroupID: text.Encode(group), Config: lacking}
+		if _, err := ops.AlterGroup.Call(ctx, r.Admin, request); err != nil {
 			return fmt.Errorf("restore the settings of group %s: %w", text.Show(group), err)
 		}
 	}

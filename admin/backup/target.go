@@ -10,6 +10,7 @@ import (
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/client"
+	"github.com/ister-mq/ister/admin/ops"
 	"github.com/ister-mq/ister/internal/leaf/xslices"
 )
 
@@ -177,18 +178,18 @@ func (r *restore) create(ctx context.Context, t Topic) (*adminv1.Topic, error) {
 		withoutTiering(config)
 	}
 	config[settingRestoring], config[settingBackup] = "true", r.manifest.origin(t)
-	request := &adminv1.CreateTopicRequest{
+	request := ops.CreateTopicInput{
 		Name: t.Name, Partitions: int32(len(t.Partitions)), ReplicationFactor: t.ReplicationFactor,
-		Dispatch: adminv1.Dispatch_NON_RELIABLE, Config: config,
+		DispatchStrategy: "non_reliable", Config: config,
 	}
 	if t.Reliable {
-		request.Dispatch = adminv1.Dispatch_RELIABLE
+		request.DispatchStrategy = "reliable"
 	}
-	made, err := r.Admin.Topics.CreateTopic(ctx, request)
+	made, err := ops.CreateTopic.Call(ctx, r.Admin, request)
 	if client.IsReason(err, "NAMESPACE_NOT_FOUND") {
 		namespace, _, _ := strings.Cut(strings.TrimPrefix(t.Name, "/"), "/")
 		if err = r.createNamespace(ctx, namespace); err == nil {
-			made, err = r.Admin.Topics.CreateTopic(ctx, request)
+			made, err = ops.CreateTopic.Call(ctx, r.Admin, request)
 		}
 	}
 	if err != nil {
@@ -200,7 +201,7 @@ func (r *restore) create(ctx context.Context, t Topic) (*adminv1.Topic, error) {
 // close shuts applications out of a topic, and records the reason in mark.
 func (r *restore) close(ctx context.Context, name, mark string) error {
 	config := map[string]string{settingRestoring: "true", settingBackup: mark}
-	if _, err := r.Admin.Topics.AlterTopic(ctx, &adminv1.AlterTopicRequest{Name: name, Config: config}); err != nil {
+	if _, err := ops.AlterTopic.Call(ctx, r.Admin, ops.AlterTopicInput{Name: name, Config: config}); err != nil {
 		return fmt.Errorf("close topic %s for applications: %w", name, err)
 	}
 	return nil
@@ -209,8 +210,8 @@ func (r *restore) close(ctx context.Context, name, mark string) error {
 // open lets applications into a topic, and deletes the settings in more at the same time. A restored topic keeps its
 // origin, which tells a later restore that the topic is finished.
 func (r *restore) open(ctx context.Context, name string, more ...string) error {
-	request := &adminv1.AlterTopicRequest{Name: name, DeleteConfig: append(more, settingRestoring)}
-	if _, err := r.Admin.Topics.AlterTopic(ctx, request); err != nil {
+	request := ops.AlterTopicInput{Name: name, DeleteConfig: append(more, settingRestoring)}
+	if _, err := ops.AlterTopic.Call(ctx, r.Admin, request); err != nil {
 		return fmt.Errorf("open topic %s for applications: %w", name, err)
 	}
 	return nil

@@ -11,7 +11,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/ister-mq/ister/admin/adminv1"
-	"github.com/ister-mq/ister/admin/client"
 	"github.com/ister-mq/ister/internal/leaf/userinput"
 )
 
@@ -87,13 +86,6 @@ func (c *call) setBalancing(wanted *adminv1.Balancing, rebuildAfter string) erro
 	r, err := c.Cluster.SetBalancing(c.context, &adminv1.SetBalancingRequest{Balancing: wanted})
 	if err != nil {
 		return err
-	}
-	if wanted.GetRebuildAfterSeconds() != 0 && r.GetBalancing().GetRebuildAfterSeconds() == 0 {
-		return &client.Refusal{
-			Kind: adminv1.Refusal_PRECONDITION, Reason: adminv1.Reason_FORMAT_LEVEL_NOT_READ_BY_ALL.String(),
-			Subject: "--rebuild-after", Message: "the mode is set, but the controller's release rebuilds no replicas",
-			Advice: "upgrade every broker to this build, and run `ister admin cluster upgrade finalize`",
-		}
 	}
 	return c.print(r, func(w io.Writer) { printBalancing(w, r.GetBalancing(), r.GetWaitsFor()) })
 }

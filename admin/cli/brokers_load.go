@@ -13,7 +13,7 @@ func printPlanLoads(w io.Writer, p *adminv1.Plan) {
 	printLoads(w, p.GetBefore().GetBrokers(), p.GetAfter().GetBrokers())
 }
 
-// printForecast does the same for a change of members. An older controller makes no forecast.
+// printForecast does the same for a change of members.
 func printForecast(w io.Writer, f *adminv1.Forecast) {
 	if f == nil {
 		_, _ = fmt.Fprintln(w, "The traffic and disk use of the brokers afterwards are unknown.")

@@ -77,7 +77,7 @@ a cluster and credentials with context add and login needs no flag.
 	a.addFlags(root.PersistentFlags())
 	_ = root.RegisterFlagCompletionFunc("output", words(formatTable, formatJSON, formatYAML))
 	root.AddCommand(a.verifyCommand(), a.schemasCommand(), a.storeCommand())
-	root.AddCommand(a.clusterCommand(), a.brokersCommand(), a.topicsCommand(), a.namespacesCommand(), a.groupsCommand(), a.transactionsCommand(), a.backupCommand(), a.capacityCommand(),
+	root.AddCommand(a.clusterCommand(), a.brokersCommand(), a.topicsCommand(), newGroup("namespaces", "Namespaces, which group topics", "Namespaces, which group topics."), a.groupsCommand(), a.transactionsCommand(), a.backupCommand(), a.capacityCommand(),
 		a.logLevelCommand(), a.configCommand(),
 		a.contextCommand(), a.loginCommand(), a.logoutCommand(), a.accessCommand(), a.usersCommand(), a.rolesCommand(), a.aclsCommand(), a.quotasCommand(), a.tokensCommand(), a.auditCommand())
 	a.addOperations(root)
@@ -208,11 +208,6 @@ func newGroup(use, short, long string, commands ...*cobra.Command) *cobra.Comman
 
 func dryRunFlag(c *cobra.Command, value *bool) {
 	c.Flags().BoolVar(value, "dry-run", false, "show what would be done, and change nothing")
-}
-
-// fenceFlag lets a person carry out exactly the plan that a dry run showed.
-func fenceFlag(c *cobra.Command, value *uint64) {
-	c.Flags().Uint64Var(value, "placement-revision", 0, "refuse unless the cluster is still at this placement revision")
 }
 
 // commandAt finds a command of a constant list.

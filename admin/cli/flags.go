@@ -9,7 +9,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/ops"
 	"github.com/ister-mq/ister/internal/leaf/spelling"
 	"github.com/ister-mq/ister/internal/leaf/userinput"
@@ -110,11 +109,4 @@ func orTime(forms string, cause error) error {
 		return fmt.Errorf("expected %s, or a time such as 2026-07-01T12:00:00Z", forms)
 	}
 	return cause
-}
-
-func dispatchOf(word string) adminv1.Dispatch {
-	if word == "non_reliable" {
-		return adminv1.Dispatch_NON_RELIABLE
-	}
-	return adminv1.Dispatch_RELIABLE
 }

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -17,6 +18,7 @@ import (
 	"github.com/ister-mq/ister/admin/ops"
 	"github.com/ister-mq/ister/internal/leaf/plural"
 	"github.com/ister-mq/ister/internal/leaf/text"
+	"github.com/ister-mq/ister/internal/leaf/userinput"
 )
 
 const groupExample = "billing"
@@ -29,50 +31,39 @@ func (a *app) groupsCommand() *cobra.Command {
 
 ID is the group.id that clients are configured with. One that is not UTF-8 or has control
 characters is shown as a shell quotes it, such as $'gr\xfcn', and can be given so.`,
-		a.groupsListCommand(),
-		a.groupsDescribeCommand(),
 		a.groupsLagCommand(),
-		a.groupsResetCommand(),
-		a.groupsAlterCommand(),
-		a.groupsDeleteCommand(),
 	)
 }
 
-func (a *app) groupsListCommand() *cobra.Command {
-	return &cobra.Command{
-		Use: "list", Short: "List groups of all types", Args: noArguments,
-		RunE: a.run(func(c *call) error {
-			return show(c, c.Groups.ListGroups, &adminv1.ListGroupsRequest{},
-				func(w io.Writer, r *adminv1.ListGroupsResponse) {
-					if len(r.GetGroups()) == 0 {
-						fmt.Fprintln(w, "There are no groups.")
-						return
-					}
-					t := newTable("GROUP", "TYPE", "STATE", "PROTOCOL TYPE")
-					for _, g := range r.GetGroups() {
-						t.row(shown(g.GetGroupId()), orDash(g.GetType()), g.GetState(), orDash(g.GetProtocolType()))
-					}
-					t.print(w)
-				})
-		}),
-	}
-}
-
-func (a *app) groupsDescribeCommand() *cobra.Command {
-	return a.takeNames(&cobra.Command{
-		Use: "describe ID...", Short: "Show groups with their members, committed offsets and lag",
-		RunE: a.run(func(c *call) error {
-			return c.showGroups(printGroup)
-		}),
-	}, groupNoun)
-}
-
-// showGroups shows the groups that the arguments name.
-func (c *call) showGroups(forPeople func(io.Writer, *adminv1.Group)) error {
-	return c.forEachName(groupNoun, func(id string) (outcome, error) {
-		r, err := c.Groups.DescribeGroup(c.context, &adminv1.DescribeGroupRequest{GroupId: id})
-		return outcome{result: r.GetGroup(), forPeople: func(w io.Writer) { forPeople(w, r.GetGroup()) }}, err
+func init() {
+	prints(ops.ListGroups, printGroups)
+	printsPart(ops.DescribeGroup, (*adminv1.DescribeGroupResponse).GetGroup, printGroup)
+	adjusts(ops.ResetOffsets, adjustReset)
+	printsWith(ops.ResetOffsets, func(w io.Writer, _ *call, in ops.ResetInput, r *adminv1.ResetOffsetsResponse) {
+		printReset(w, shown(in.GroupID), r)
 	})
+	adjusts(ops.AlterGroup, func(_ *app, c *cobra.Command, in *ops.AlterGroupInput) {
+		requireSetting(c, &in.Config, &in.DeleteConfig)
+	})
+	prints(ops.AlterGroup, func(w io.Writer, r *adminv1.AlterGroupResponse) {
+		printSettings(w, "Group "+shown(r.GetGroupId()), r.GetConfig(), r.GetDryRun())
+	})
+	adjusts(ops.DeleteGroup, adjustGroupDeletion)
+	prints(ops.DeleteGroup, func(w io.Writer, r *adminv1.DeleteGroupResponse) {
+		printDeletedGroup(w, r.GetGroupId(), r.GetDryRun())
+	})
+}
+
+func printGroups(w io.Writer, r *adminv1.ListGroupsResponse) {
+	if len(r.GetGroups()) == 0 {
+		fmt.Fprintln(w, "There are no groups.")
+		return
+	}
+	t := newTable("GROUP", "TYPE", "STATE", "PROTOCOL TYPE")
+	for _, g := range r.GetGroups() {
+		t.row(shown(g.GetGroupId()), orDash(g.GetType()), g.GetState(), orDash(g.GetProtocolType()))
+	}
+	t.print(w)
 }
 
 func printGroup(w io.Writer, g *adminv1.Group) {
@@ -136,7 +127,11 @@ without a leader, or after a commit beyond the end of its log.`,
 		Args: cobra.MaximumNArgs(1), ValidArgsFunction: a.complete(groupIDs),
 		RunE: a.run(func(c *call) error {
 			if len(c.args) == 1 {
-				return c.showGroups(printPositions)
+				r, err := ops.DescribeGroup.Call(c.context, c.Client, ops.GroupInput{GroupID: c.args[0]})
+				if err != nil {
+					return err
+				}
+				return c.print(r.GetGroup(), func(w io.Writer) { printPositions(w, r.GetGroup()) })
 			}
 			r, err := c.Groups.ListGroups(c.context, &adminv1.ListGroupsRequest{})
 			if err != nil {
@@ -160,44 +155,15 @@ without a leader, or after a commit beyond the end of its log.`,
 	}
 }
 
-func (a *app) groupsResetCommand() *cobra.Command {
-	var request adminv1.ResetOffsetsRequest
-	var to string
-	c := &cobra.Command{
-		Use: "reset-offsets ID", Short: "Reset the committed offsets of a group",
-		Long: `Reset the committed offsets of a group. Its consumers have to be stopped.
-
---to takes:
-  earliest, latest      the first record there is, or the next to come
-  1234                  an offset
-  2026-07-01T12:00:00Z  a time: the first record at or after it
-  15m, 7d               the time so long ago
-  +100, -100            that many records further on, or back
-
-An offset stays within what its partition holds. To undo a reset, set each partition to the
-old offset that it has printed, with --topic TOPIC:PARTITION.`,
-		Example: `  ister admin groups reset-offsets billing --to earliest --dry-run
-  ister admin groups reset-offsets billing --to -100 --topic /default/orders
-  ister admin groups reset-offsets billing --to 1234 --topic orders:0`,
-		Args: oneArgument("ID", groupExample), ValidArgsFunction: a.complete(groupIDs),
-		PreRunE: required("to", "earliest"),
-		RunE: a.run(func(c *call) error {
-			if err := ops.SetResetTarget(&request, to, time.Now(), time.Local); err != nil {
-				return c.unreadable("--to", to, orTime("earliest, latest, an offset, +N or -N", err))
-			}
-			request.GroupId = c.args[0]
-			return show(c, c.Groups.ResetOffsets, &request, func(w io.Writer, r *adminv1.ResetOffsetsResponse) {
-				printReset(w, shown(c.args[0]), r)
-			})
-		}),
-	}
-	c.Flags().StringVar(&to, "to", "", "the new offsets: earliest, latest, an offset, a time, +N or -N")
-	c.Flags().StringArrayVar(&request.Topics, "topic", nil,
-		"only this topic, or its partitions as in orders:0,2; can be repeated (default: all that the group committed for)")
+func adjustReset(_ *app, c *cobra.Command, in *ops.ResetInput) {
+	to := c.Flags().String("to", "", "the new offsets: earliest, latest, an offset, a time, +N or -N")
 	_ = c.RegisterFlagCompletionFunc("to", words("earliest", "latest"))
-	_ = c.RegisterFlagCompletionFunc("topic", a.complete(topicNames))
-	dryRunFlag(c, &request.DryRun)
-	return c
+	afterInputs(c, func() (err error) {
+		if in.To, err = userinput.ParsePosition(*to, time.Now(), time.Local); err != nil {
+			err = unreadable(c, "--to", *to, orTime("earliest, latest, an offset, +N or -N", err))
+		}
+		return cmp.Or(requireFlag(c, "to", "earliest"), err)
+	})
 }
 
 func printReset(w io.Writer, id string, r *adminv1.ResetOffsetsResponse) {
@@ -217,54 +183,26 @@ func printReset(w io.Writer, id string, r *adminv1.ResetOffsetsResponse) {
 	t.print(w)
 }
 
-func (a *app) groupsAlterCommand() *cobra.Command {
-	var request adminv1.AlterGroupRequest
-	c := &cobra.Command{
-		Use: "alter ID", Short: "Change the configs of a group",
-		Long: `Change the configs of a group.
-
-The group need not exist yet. Most settings are for share groups: where they begin, for
-how long records are locked, and what becomes of those that nobody accepts.`,
-		Example: `  ister admin groups alter work --config share.auto.offset.reset=earliest
-  ister admin groups alter work --config errors.deadletterqueue.topic.name=work.dead --delete-config share.isolation.level`,
-		Args: oneArgument("ID", groupExample), ValidArgsFunction: a.complete(groupIDs),
-		RunE: a.run(func(c *call) error {
-			request.GroupId = c.args[0]
-			return show(c, c.Groups.AlterGroup, &request, func(w io.Writer, r *adminv1.AlterGroupResponse) {
-				printSettings(w, "Group "+shown(r.GetGroupId()), r.GetConfig(), r.GetDryRun())
-			})
-		}),
+// adjustGroupDeletion gives groups delete --prefix.
+func adjustGroupDeletion(a *app, command *cobra.Command, in *ops.DeleteGroupInput) {
+	isPrefix := command.Flags().Bool("prefix", false, "delete every group without members whose id begins with ID")
+	byID := command.RunE
+	byPrefix := a.run(func(c *call) error {
+		if err := c.requireOneName("prefix", "it is the prefix"); err != nil {
+			return err
+		}
+		return c.deleteGroups(c.args[0], in.DryRun)
+	})
+	command.RunE = func(_ *cobra.Command, args []string) error {
+		if *isPrefix {
+			return byPrefix(command, args)
+		}
+		return byID(command, args)
 	}
-	alterFlags(c, &request.Config, &request.DeleteConfig)
-	dryRunFlag(c, &request.DryRun)
-	return c
 }
 
-func (a *app) groupsDeleteCommand() *cobra.Command {
-	var request adminv1.DeleteGroupRequest
-	var isPrefix bool
-	c := &cobra.Command{
-		Use: "delete ID...", Short: "Delete empty groups and their committed offsets",
-		Example: `  ister admin groups delete billing
-  ister admin groups delete --prefix report- --dry-run`,
-		RunE: a.run(func(c *call) error {
-			if err := c.requireOneName("prefix", "it is the prefix"); err != nil {
-				return err
-			}
-			if isPrefix {
-				return c.deleteGroups(c.args[0], request.DryRun)
-			}
-			return c.forEachName(groupNoun, func(id string) (outcome, error) {
-				request.GroupId = id
-				return outcomeOf(c, c.Groups.DeleteGroup, &request, func(w io.Writer, r *adminv1.DeleteGroupResponse) {
-					deleted(w, "group "+shown(r.GetGroupId()), r.GetDryRun())
-				})
-			})
-		}),
-	}
-	c.Flags().BoolVar(&isPrefix, "prefix", false, "delete every group without members whose id begins with ID")
-	dryRunFlag(c, &request.DryRun)
-	return a.takeNames(c, groupNoun)
+func printDeletedGroup(w io.Writer, id string, isDryRun bool) {
+	fmt.Fprintf(w, "%s.\n", ops.Deleted("group "+shown(id), isDryRun))
 }
 
 // deleteGroups deletes the groups without members whose ids begin with a prefix, and lists them.
@@ -281,7 +219,7 @@ func (c *call) deleteGroups(prefix string, dryRun bool) error {
 		if !strings.HasPrefix(text.Decode(g.GetGroupId()), text.Decode(prefix)) {
 			continue
 		}
-		_, err := c.Groups.DeleteGroup(c.context, &adminv1.DeleteGroupRequest{GroupId: g.GetGroupId(), DryRun: dryRun})
+		_, err := ops.DeleteGroup.Call(c.context, c.Client, ops.DeleteGroupInput{GroupID: g.GetGroupId(), DryRun: dryRun})
 		switch {
 		case err == nil:
 			gone.Groups = append(gone.Groups, g)
@@ -293,7 +231,7 @@ func (c *call) deleteGroups(prefix string, dryRun bool) error {
 	}
 	return c.print(gone, func(w io.Writer) {
 		for _, g := range gone.GetGroups() {
-			deleted(w, "group "+shown(g.GetGroupId()), dryRun)
+			printDeletedGroup(w, g.GetGroupId(), dryRun)
 		}
 		if inUse > 0 {
 			fmt.Fprintf(w, "Left %s with members.\n", plural.Count(inUse, "group"))

@@ -118,7 +118,8 @@ func (o *scaleOptions) addFlags(c *cobra.Command) {
 	c.Flags().StringVar(&o.compare, "compare", "*", "your topics that --prove compares before and after, as in ister prove")
 	flagname.Accumulate(c.Flags(), "compare")
 	c.Flags().DurationVar(&o.ProofGap, "gap", 10*time.Second, "how long the traffic of --prove may stand still at most")
-	fenceFlag(c, &o.PlacementRevision)
+	c.Flags().Uint64Var(&o.PlacementRevision, "placement-revision", 0,
+		"refuse unless the cluster is still at this placement revision")
 	dryRunFlag(c, &o.dryRun)
 }
 

@@ -54,7 +54,9 @@ func printsWith[In any, Out proto.Message](op *ops.Op[In, Out], print func(io.Wr
 }
 
 // printsPart is prints for a response whose result is one of its fields, also in JSON.
-func printsPart[In any, Out, Part proto.Message](op *ops.Op[In, Out], part func(Out) Part, print func(io.Writer, Part)) {
+func printsPart[In any, Out, Part proto.Message](
+	op *ops.Op[In, Out], part func(Out) Part, print func(io.Writer, Part),
+) {
 	prints(op, func(w io.Writer, r Out) { print(w, part(r)) })
 	renderingOf(op.Entry).part = func(r proto.Message) proto.Message { return part(r.(Out)) }
 }
@@ -157,7 +159,7 @@ func (c *call) perform(op *ops.Entry, in any) (outcome, error) {
 
 // performForEach runs an operation once for each argument, which it gives as the input name.
 func (c *call) performForEach(op *ops.Entry, name ops.Input, in any) error {
-	if err := c.requireOneName("placement-revision", "each change changes the revision"); err != nil {
+	if err := c.requireOneName("placement-revision", "each deletion changes the revision"); err != nil {
 		return err
 	}
 	return c.forEachName(nouns[name.Of], func(word string) (outcome, error) {

@@ -19,12 +19,13 @@ var subjects = map[ops.Subject]struct {
 	example  string
 	complete func(context.Context, *client.Client) []string
 }{
-	ops.OfNode:      {"4", nodeIDs},
-	ops.OfAddress:   {"10.0.0.4:50051", nil},
-	ops.OfOperation: {"op-17", liveOperations},
-	ops.OfTopic:     {topicExample, topicNames},
-	ops.OfNamespace: {"payments", namespaceNames},
-	ops.OfGroup:     {groupExample, groupIDs},
+	ops.OfNode:        {"4", nodeIDs},
+	ops.OfAddress:     {"10.0.0.4:50051", nil},
+	ops.OfOperation:   {"op-17", liveOperations},
+	ops.OfTopic:       {topicExample, topicNames},
+	ops.OfNamespace:   {"payments", namespaceNames},
+	ops.OfTransaction: {"billing-1", transactionalIDs},
+	ops.OfGroup:       {groupExample, groupIDs},
 }
 
 // bindInputs has a command read its arguments and flags into in. If the command takes several names and runs once for

@@ -49,17 +49,6 @@ func show[Request any, Response proto.Message](
 	return c.print(r, func(w io.Writer) { forPeople(w, r) })
 }
 
-// showPart is show for a response whose result is one of its fields.
-func showPart[Request, Response any, Part proto.Message](
-	c *call, method func(context.Context, Request) (Response, error), request Request,
-	part func(Response) Part, forPeople func(io.Writer, Part),
-) error {
-	return show(c, func(ctx context.Context, request Request) (Part, error) {
-		r, err := method(ctx, request)
-		return part(r), err
-	}, request, forPeople)
-}
-
 // printPlain is print for what is no message of the API.
 func (c *call) printPlain(value any, forPeople func(w io.Writer)) error {
 	return c.printAs(forPeople, func() ([]byte, error) { return text.Marshal(value) })

@@ -2,7 +2,6 @@ package cli
 
 import (
 	"cmp"
-	"context"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -29,14 +28,6 @@ type outcome struct {
 	result    proto.Message // nil if there is no such thing
 	forPeople func(io.Writer)
 	skipped   string // the reason of the refusal that --if-exists or --if-not-exists has excused
-}
-
-// outcomeOf is show for a command that takes several names.
-func outcomeOf[Request any, Response proto.Message](
-	c *call, method func(context.Context, Request) (Response, error), request Request, forPeople func(io.Writer, Response),
-) (outcome, error) {
-	r, err := method(c.context, request)
-	return outcome{result: r, forPeople: func(w io.Writer) { forPeople(w, r) }}, err
 }
 
 // nameResult is an outcome as JSON.

@@ -4,11 +4,11 @@ import (
 	"fmt"
 	"io"
 	"path/filepath"
-	"slices"
 	"strings"
 	"time"
 
 	"github.com/ister-mq/ister/admin/adminv1"
+	"github.com/ister-mq/ister/admin/ops"
 	"github.com/ister-mq/ister/internal/leaf/plural"
 )
 
@@ -81,32 +81,24 @@ func printStoredLogs(w io.Writer, partitions []*adminv1.Partition) {
 }
 
 // warnOfUntiering says which records may go, if a change switches tiering off and would be accepted.
-func (c *call) warnOfUntiering(request *adminv1.AlterTopicRequest) {
-	const key = "remote.storage.enable"
-	if _, isSet := request.GetConfig()[key]; !isSet && !slices.Contains(request.GetDeleteConfig(), key) {
+func (c *call) warnOfUntiering(in ops.AlterTopicInput) {
+	if !in.NamesTiering() {
 		return
 	}
-	after, err := c.Topics.AlterTopic(c.context, &adminv1.AlterTopicRequest{
-		Name: request.GetName(), Config: request.GetConfig(), DeleteConfig: request.GetDeleteConfig(), DryRun: true,
-	})
-	if err != nil || after.GetTopic().GetConfig()[key] == "true" {
+	in.DryRun = true
+	after, err := ops.AlterTopic.Call(c.context, c.Client, in)
+	if err != nil || after.GetTopic().GetConfig()[ops.TieringSetting] == "true" {
 		return
 	}
-	var ranges []string
-	before, err := c.Topics.DescribeTopic(c.context, &adminv1.DescribeTopicRequest{Name: request.GetName()})
+	before, err := ops.DescribeTopic.Call(c.context, c.Client, ops.TopicInput{Name: in.Name})
+	ranges := ops.StoredOffsets(before.GetTopic())
 	if err != nil {
-		ranges = append(ranges, fmt.Sprintf("  not known, since the topic could not be described: %v", err))
-	}
-	for _, p := range before.GetTopic().GetPartitions() {
-		if s := p.GetStored(); s.GetStartOffset() < s.GetEndOffset() {
-			ranges = append(ranges,
-				fmt.Sprintf("  partition %d: %d to %d", p.GetIndex(), s.GetStartOffset(), s.GetEndOffset()-1))
-		}
+		ranges = append(ranges, fmt.Sprintf("not known, since the topic could not be described: %v", err))
 	}
 	if len(ranges) > 0 {
 		_, _ = fmt.Fprintf(c.stderr, "Warning: Switching tiered storage off deletes the records of %s in the remote "+
-			"store.\nOnly those that every replica has on disk stay. These offsets may go for ever:\n%s\n",
-			after.GetTopic().GetName(), strings.Join(ranges, "\n"))
+			"store.\nOnly those that every replica has on disk stay. These offsets may go for ever:\n  %s\n",
+			after.GetTopic().GetName(), strings.Join(ranges, "\n  "))
 	}
 }
 

@@ -2,7 +2,6 @@ package cli
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"io"
 	"maps"
@@ -25,78 +24,54 @@ func (a *app) topicsCommand() *cobra.Command {
 		`Topics: their partitions, replicas and configs.
 
 NAME is /namespace/topic, or a bare topic of the default namespace. Kafka clients
-call /default/topic "topic" and /namespace/topic "namespace.topic".`,
-		a.topicsCreateCommand(), a.topicsListCommand(), a.topicSettingsCommand(), a.topicsDescribeCommand(), a.topicsAlterCommand(), a.topicsAddPartitionsCommand(),
-		a.topicsDeleteRecordsCommand(), a.topicsRecoverCommand(), a.topicsDeleteCommand(),
-		a.topicsStandbyCommand(), a.topicsPromoteCommand())
+call /default/topic "topic" and /namespace/topic "namespace.topic".`, a.topicSettingsCommand())
 }
 
-func (a *app) topicsCreateCommand() *cobra.Command {
-	var request adminv1.CreateTopicRequest
-	strategy := "reliable"
-	var config []string
+func init() {
+	adjusts(ops.CreateTopic, adjustCreate)
+	prints(ops.ListTopics, printTopics)
+	printsPart(ops.DescribeTopic, (*adminv1.DescribeTopicResponse).GetTopic, printTopic)
+	adjusts(ops.MoveTopic, func(_ *app, c *cobra.Command, in *ops.MoveInput) { explainFlag(c, &in.DryRun) })
+	printsWith(ops.MoveTopic, func(w io.Writer, c *call, in ops.MoveInput, r *adminv1.MoveTopicResponse) {
+		c.printStarted(w, "move of "+in.Name, r)
+	})
+	printsWith(ops.SetReplication, func(w io.Writer, c *call, in ops.ReplicationInput, r *adminv1.SetReplicationResponse) {
+		c.printStarted(w, in.Name+" with "+plural.Count(in.ReplicationFactor, "replica"), r)
+	})
+	prints(ops.ListNamespaces, func(w io.Writer, r *adminv1.ListNamespacesResponse) {
+		t := newTable("NAMESPACE", "TOPICS", "CREATED")
+		for _, n := range r.GetNamespaces() {
+			t.row(n.GetName(), number(n.GetTopics()), moment(n.GetCreatedAt()))
+		}
+		t.print(w)
+	})
+}
+
+// adjustCreate gives topics create --if-not-exists, and the flags with which it makes a standby.
+func adjustCreate(a *app, command *cobra.Command, in *ops.CreateTopicInput) {
 	var follow followFlags
-	var ifNotExists bool
-	c := &cobra.Command{
-		Use: "create NAME...", Short: "Create topics",
-		Long: `Create topics.
-
-A reliable topic (the default) has three replicas and writes records to disk before
-they are acknowledged. Without --replication-factor a smaller cluster starts with
-fewer replicas, and more are added when it grows. A non_reliable topic has one
-replica, and no fsync.
-
-With --follow the topic is a standby of another one: it gets that one's records, at the
-same offsets, and clients only read it, until "topics promote".`,
-		Example: `  ister admin topics create /default/orders --partitions 12
-  ister admin topic create orders payments -p 12 -r 3 -c cleanup.policy=compact --if-not-exists
-  ister admin topics create /default/clicks --dispatch-strategy non_reliable --config retention.ms=3600000
-  ister admin topics create orders --follow orders --source-cluster b1.example:6650`,
-		RunE: a.run(func(c *call) error {
-			for name, value := range map[string]*int32{
-				"partitions": &request.Partitions, "replication-factor": &request.ReplicationFactor,
-			} {
-				if *value == -1 { // Kafka's way to ask for the default.
-					*value = 0
-				} else if c.command.Flags().Changed(name) && *value < 1 {
-					return c.misuse(fmt.Sprintf("--%s: got %d, expected 1 or more", name, *value), "leave it out for the default")
-				}
+	follow.add(command)
+	command.Flags().Bool("if-not-exists", false, "leave a topic that exists as it is, instead of failing")
+	command.RunE = a.run(func(c *call) error {
+		for name, value := range map[string]*int32{"partitions": &in.Partitions, "replication-factor": &in.ReplicationFactor} {
+			if *value == -1 { // Kafka's way to ask for the default.
+				*value = 0
+			} else if c.command.Flags().Changed(name) && *value < 1 {
+				return c.misuse(fmt.Sprintf("--%s: got %d, expected 1 or more", name, *value), "leave it out for the default")
 			}
-			var err error
-			if request.Config, err = settings(c.command, config); err != nil {
-				return err
+		}
+		if err := cmp.Or(follow.check(c), c.requireOneName("follow", "each standby has its own source")); err != nil {
+			return err
+		}
+		return c.forEachName(topicNoun, func(name string) (outcome, error) {
+			in.Name = name
+			r, err := follow.create(c, *in)
+			if c.isSet("if-not-exists") && client.IsReason(err, "TOPIC_EXISTS") {
+				return c.existingTopic(*in, err)
 			}
-			request.Dispatch = dispatchOf(strategy)
-			if err := cmp.Or(follow.check(c), c.requireOneName("follow", "each standby has its own source")); err != nil {
-				return err
-			}
-			create := c.Topics.CreateTopic
-			if follow.source.Topic != "" {
-				create = func(context.Context, *adminv1.CreateTopicRequest) (*adminv1.CreateTopicResponse, error) {
-					return follow.create(c, &request)
-				}
-			}
-			return c.forEachName(topicNoun, func(name string) (outcome, error) {
-				request.Name = name
-				o, err := outcomeOf(c, create, &request, func(w io.Writer, r *adminv1.CreateTopicResponse) {
-					printCreated(w, r, follow.source.Cluster != "")
-				})
-				if ifNotExists && client.IsReason(err, "TOPIC_EXISTS") {
-					return c.existingTopic(&request, err)
-				}
-				return o, err
-			})
-		}),
-	}
-	c.Flags().BoolVar(&ifNotExists, "if-not-exists", false, "leave a topic that exists as it is, instead of failing")
-	c.Flags().Int32Var(&request.Partitions, "partitions", 0, "number of partitions (default 1)")
-	c.Flags().Int32Var(&request.ReplicationFactor, "replication-factor", 0, "replicas of each partition (default 3, or 1 for non_reliable)")
-	c.Flags().Var(choiceValue{&strategy, []string{"reliable", "non_reliable"}}, "dispatch-strategy", "durability class")
-	c.Flags().StringArrayVar(&config, "config", nil, "a setting, key=value; can be repeated")
-	follow.add(c)
-	_ = c.RegisterFlagCompletionFunc("dispatch-strategy", words("reliable", "non_reliable"))
-	dryRunFlag(c, &request.DryRun)
-	return a.takeNames(c, topicNoun)
+			return outcome{result: r, forPeople: func(w io.Writer) { printCreated(w, r, follow.source.Cluster != "") }}, err
+		})
+	})
 }
 
 func printCreated(w io.Writer, r *adminv1.CreateTopicResponse, followsOtherCluster bool) {
@@ -126,19 +101,19 @@ func layoutOf(t *adminv1.Topic) string {
 
 // existingTopic is the outcome of --if-not-exists for a topic whose creation was refused with exists. It shows the topic
 // as it is, which may not be as it was asked for.
-func (c *call) existingTopic(asked *adminv1.CreateTopicRequest, exists error) (outcome, error) {
-	r, err := c.Topics.DescribeTopic(c.context, &adminv1.DescribeTopicRequest{Name: asked.GetName()})
+func (c *call) existingTopic(asked ops.CreateTopicInput, exists error) (outcome, error) {
+	r, err := c.Topics.DescribeTopic(c.context, &adminv1.DescribeTopicRequest{Name: asked.Name})
 	t, layout := r.GetTopic(), " with "+layoutOf(r.GetTopic())
 	switch {
 	case client.IsReason(err, "TOPIC_NOT_FOUND"): // It is being deleted, or has just been.
 		return outcome{}, exists
 	case client.IsReason(err, "NOT_AUTHORIZED"): // The right to create a topic is not the right to describe it.
-		t, layout = &adminv1.Topic{Name: asked.GetName()}, ""
+		t, layout = &adminv1.Topic{Name: asked.Name}, ""
 	case err != nil:
 		return outcome{}, err
 	}
 	return outcome{
-		result: &adminv1.CreateTopicResponse{Topic: t, DryRun: asked.GetDryRun()}, skipped: "TOPIC_EXISTS",
+		result: &adminv1.CreateTopicResponse{Topic: t, DryRun: asked.DryRun}, skipped: "TOPIC_EXISTS",
 		forPeople: func(w io.Writer) { fmt.Fprintf(w, "%s exists already%s; nothing was changed.\n", t.GetName(), layout) },
 	}, nil
 }
@@ -164,29 +139,16 @@ func replicationOf(t *adminv1.Topic) string {
 	return fmt.Sprintf("%s, min.insync.replicas %d", factor, t.GetMinInsyncReplicas())
 }
 
-func (a *app) topicsListCommand() *cobra.Command {
-	var request adminv1.ListTopicsRequest
-	c := &cobra.Command{
-		Use: "list", Short: "List topics", Args: noArguments,
-		RunE: a.run(func(c *call) error {
-			return show(c, c.Topics.ListTopics, &request, func(w io.Writer, r *adminv1.ListTopicsResponse) {
-				if len(r.GetTopics()) == 0 {
-					fmt.Fprintln(w, "There are no topics.")
-					return
-				}
-				t := newTable("TOPIC", "PARTITIONS", "REPLICATION", "DISPATCH", "LEADERS", "HEALTH")
-				for _, topic := range r.GetTopics() {
-					t.row(topic.GetName(), number(topic.GetPartitionCount()), number(topic.GetReplicationFactor()), dispatchWord(topic.GetDispatch()), set(topic.GetLeaders()), topicHealth(topic))
-				}
-				t.print(w)
-			})
-		}),
+func printTopics(w io.Writer, r *adminv1.ListTopicsResponse) {
+	if len(r.GetTopics()) == 0 {
+		fmt.Fprintln(w, "There are no topics.")
+		return
 	}
-	c.Flags().StringVar(&request.Namespace, "namespace", "", "only topics of this namespace")
-	c.Flags().Var(idValue{&request.BrokerId}, "broker", "only topics with a replica on this broker")
-	_ = c.RegisterFlagCompletionFunc("namespace", a.complete(namespaceNames))
-	_ = c.RegisterFlagCompletionFunc("broker", a.complete(nodeIDs))
-	return c
+	t := newTable("TOPIC", "PARTITIONS", "REPLICATION", "DISPATCH", "LEADERS", "HEALTH")
+	for _, topic := range r.GetTopics() {
+		t.row(topic.GetName(), number(topic.GetPartitionCount()), number(topic.GetReplicationFactor()), dispatchWord(topic.GetDispatch()), set(topic.GetLeaders()), topicHealth(topic))
+	}
+	t.print(w)
 }
 
 // dispatchWord is the strategy as --dispatch-strategy takes it.
@@ -204,18 +166,6 @@ func topicHealth(t *adminv1.Topic) string {
 		words = append(words, fmt.Sprintf("%d undersized", n))
 	}
 	return cmp.Or(strings.Join(words, ", "), "ok")
-}
-
-func (a *app) topicsDescribeCommand() *cobra.Command {
-	return a.takeNames(&cobra.Command{
-		Use: "describe NAME...", Short: "Show topics with their configs, and the leader, replicas and ISR of each partition",
-		RunE: a.run(func(c *call) error {
-			return c.forEachName(topicNoun, func(name string) (outcome, error) {
-				r, err := c.Topics.DescribeTopic(c.context, &adminv1.DescribeTopicRequest{Name: name})
-				return outcome{result: r.GetTopic(), forPeople: func(w io.Writer) { printTopic(w, r.GetTopic()) }}, err
-			})
-		}),
-	}, topicNoun)
 }
 
 func printTopic(w io.Writer, topic *adminv1.Topic) {
@@ -261,102 +211,4 @@ func knownNumber(v *wrapperspb.Int64Value) string {
 		return "-"
 	}
 	return fmt.Sprint(v.GetValue())
-}
-
-func (a *app) topicsDeleteCommand() *cobra.Command {
-	var request adminv1.DeleteTopicRequest
-	c := &cobra.Command{
-		Use: "delete NAME...", Short: "Delete topics and their records",
-		RunE: a.run(func(c *call) error {
-			if err := c.requireOneName("placement-revision", "each deletion changes the revision"); err != nil {
-				return err
-			}
-			return c.forEachName(topicNoun, func(name string) (outcome, error) {
-				request.Name = name
-				return outcomeOf(c, c.Topics.DeleteTopic, &request, func(w io.Writer, r *adminv1.DeleteTopicResponse) {
-					deleted(w, r.GetName(), r.GetDryRun())
-				})
-			})
-		}),
-	}
-	fenceFlag(c, &request.PlacementRevision)
-	dryRunFlag(c, &request.DryRun)
-	return a.takeNames(c, topicNoun)
-}
-
-func deleted(w io.Writer, name string, dryRun bool) {
-	if dryRun {
-		fmt.Fprintf(w, "Dry run: %s would be deleted; nothing was changed.\n", name)
-		return
-	}
-	fmt.Fprintf(w, "Deleted %s.\n", name)
-}
-
-func init() {
-	adjusts(ops.MoveTopic, func(_ *app, c *cobra.Command, in *ops.MoveInput) { explainFlag(c, &in.DryRun) })
-	printsWith(ops.MoveTopic, func(w io.Writer, c *call, in ops.MoveInput, r *adminv1.MoveTopicResponse) {
-		c.printStarted(w, "move of "+in.Name, r)
-	})
-	printsWith(ops.SetReplication, func(w io.Writer, c *call, in ops.ReplicationInput, r *adminv1.SetReplicationResponse) {
-		c.printStarted(w, in.Name+" with "+plural.Count(in.ReplicationFactor, "replica"), r)
-	})
-}
-
-func (a *app) namespacesCommand() *cobra.Command {
-	return newGroup("namespaces", "Namespaces, which group topics", "Namespaces, which group topics.",
-		a.namespacesListCommand(), a.namespacesCreateCommand(), a.namespacesDeleteCommand())
-}
-
-func (a *app) namespacesListCommand() *cobra.Command {
-	return &cobra.Command{
-		Use: "list", Short: "List namespaces", Args: noArguments,
-		RunE: a.run(func(c *call) error {
-			return show(c, c.Namespaces.ListNamespaces, &adminv1.ListNamespacesRequest{},
-				func(w io.Writer, r *adminv1.ListNamespacesResponse) {
-					t := newTable("NAMESPACE", "TOPICS", "CREATED")
-					for _, n := range r.GetNamespaces() {
-						t.row(n.GetName(), number(n.GetTopics()), moment(n.GetCreatedAt()))
-					}
-					t.print(w)
-				})
-		}),
-	}
-}
-
-func (a *app) namespacesCreateCommand() *cobra.Command {
-	var request adminv1.CreateNamespaceRequest
-	c := &cobra.Command{
-		Use: "create NAME", Short: "Create a namespace", Args: oneArgument("NAME", "payments"),
-		RunE: a.run(func(c *call) error {
-			request.Name = c.args[0]
-			return show(c, c.Namespaces.CreateNamespace, &request,
-				func(w io.Writer, r *adminv1.CreateNamespaceResponse) {
-					if r.GetDryRun() {
-						fmt.Fprintf(w, "Dry run: namespace %s would be created; nothing was changed.\n", r.GetName())
-						return
-					}
-					fmt.Fprintf(w, "Created namespace %s.\n", r.GetName())
-				})
-		}),
-	}
-	dryRunFlag(c, &request.DryRun)
-	return c
-}
-
-func (a *app) namespacesDeleteCommand() *cobra.Command {
-	var request adminv1.DeleteNamespaceRequest
-	c := &cobra.Command{
-		Use: "delete NAME", Short: "Delete an empty namespace", Args: oneArgument("NAME", "payments"),
-		ValidArgsFunction: a.complete(namespaceNames),
-		RunE: a.run(func(c *call) error {
-			request.Name = c.args[0]
-			return show(c, c.Namespaces.DeleteNamespace, &request,
-				func(w io.Writer, r *adminv1.DeleteNamespaceResponse) {
-					deleted(w, "namespace "+r.GetName(), r.GetDryRun())
-				})
-		}),
-	}
-	fenceFlag(c, &request.PlacementRevision)
-	dryRunFlag(c, &request.DryRun)
-	return c
 }

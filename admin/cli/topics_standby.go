@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/ister-mq/ister/admin/adminv1"
+	"github.com/ister-mq/ister/admin/ops"
 )
 
 // followFlags are those of `topics create` that make a standby.
@@ -25,8 +26,11 @@ func (f *followFlags) add(c *cobra.Command) {
 	c.Flags().StringVar(&f.source.Keys, "filter", "", "with --follow: only records whose key matches this regular expression")
 }
 
-// create makes the standby that the flags ask for.
-func (f *followFlags) create(c *call, asked *adminv1.CreateTopicRequest) (*adminv1.CreateTopicResponse, error) {
+// create makes the standby that the flags ask for, or without them a plain topic.
+func (f *followFlags) create(c *call, in ops.CreateTopicInput) (*adminv1.CreateTopicResponse, error) {
+	if f.source.Topic == "" {
+		return ops.CreateTopic.Do(c.context, c.ops(), in)
+	}
 	for _, name := range []string{"partitions", "dispatch-strategy"} {
 		if c.command.Flags().Changed(name) {
 			return nil, c.misuse("--"+name+" is taken from the topic that is followed", "leave it out")
@@ -35,8 +39,8 @@ func (f *followFlags) create(c *call, asked *adminv1.CreateTopicRequest) (*admin
 	if f.delay != 0 {
 		f.source.Delay = durationpb.New(f.delay)
 	}
-	r, err := c.Topics.FollowTopic(c.context, &adminv1.FollowTopicRequest{
-		Name: asked.GetName(), Source: &f.source, ReplicationFactor: asked.GetReplicationFactor(), Config: asked.GetConfig(), DryRun: asked.GetDryRun(),
+	r, err := ops.FollowTopic.Do(c.context, c.ops(), ops.FollowInput{
+		Name: in.Name, Source: &f.source, ReplicationFactor: in.ReplicationFactor, Config: in.Config, DryRun: in.DryRun,
 	})
 	return &adminv1.CreateTopicResponse{Topic: r.GetTopic(), DryRun: r.GetDryRun()}, err
 }
@@ -51,61 +55,19 @@ func (f *followFlags) check(c *call) error {
 	return nil
 }
 
-func (a *app) topicsStandbyCommand() *cobra.Command {
-	return &cobra.Command{
-		Use: "standby NAME", Short: "Show the replication lag of a standby topic",
-		Long: `Show the replication lag of a standby topic (topics create --follow).
-
-LAG is how many offsets of the source have not arrived. The source is asked for its log end
-offset during the command; when it does not answer, LAG is unknown. TIME LAG is for how
-long the standby has lacked records that were due.`,
-		Args: oneArgument("NAME", topicExample), ValidArgsFunction: a.complete(topicNames),
-		RunE: a.run(func(c *call) error {
-			return showPart(c, c.Topics.GetStandby, &adminv1.GetStandbyRequest{Name: c.args[0]},
-				(*adminv1.GetStandbyResponse).GetStandby, printStandby)
-		}),
-	}
-}
-
-func (a *app) topicsPromoteCommand() *cobra.Command {
-	var request adminv1.PromoteTopicRequest
-	c := &cobra.Command{
-		Use: "promote NAME", Short: "Let clients write to a standby topic when its source is lost",
-		Long: `Let clients write to a standby topic when its source is lost.
-
-It follows the source no longer, and cannot do so again. Records have the offsets that
-they had, and consumer groups go on where they were.
-
-For a planned change, stop the source's producers and give --force: it waits some seconds
-for the last records and committed offsets, and refuses unless the source confirms that
-none are missing. Without a flag, only the standby of a deleted source is promoted.
-A source that does not answer may have records that the standby lacks. Only
---accept-data-loss gives those up.`,
-		Example: `  ister admin topics promote orders --force
-  ister admin topics promote orders --accept-data-loss --dry-run
-  ister admin topics promote orders --accept-data-loss`,
-		Args: oneArgument("NAME", topicExample), ValidArgsFunction: a.complete(topicNames),
-		RunE: a.run(func(c *call) error {
-			request.Name = c.args[0]
-			request.Force = request.Force || request.AcceptDataLoss // for brokers that know only force
-			return show(c, c.Topics.PromoteTopic, &request, func(w io.Writer, r *adminv1.PromoteTopicResponse) {
-				printStandby(w, r.GetStandby())
-				if request.GetAcceptDataLoss() {
-					fmt.Fprintln(w, "\nWhatever the source has beyond these offsets is given up.")
-				}
-				if r.GetDryRun() {
-					fmt.Fprintln(w, "\nDry run: nothing was changed.")
-					return
-				}
-				fmt.Fprintf(w, "\nClients can write to %s.\n", r.GetStandby().GetName())
-			})
-		}),
-	}
-	c.Flags().BoolVar(&request.Force, "force", false, "while the source answers, once the standby has all of it")
-	c.Flags().BoolVar(&request.AcceptDataLoss, "accept-data-loss", false,
-		"also when records of the source are missing, or may be")
-	dryRunFlag(c, &request.DryRun)
-	return c
+func init() {
+	prints(ops.Standby, printStandby)
+	printsWith(ops.PromoteTopic, func(w io.Writer, _ *call, in ops.PromoteTopicInput, r *adminv1.PromoteTopicResponse) {
+		printStandby(w, r.GetStandby())
+		if in.AcceptDataLoss {
+			fmt.Fprintln(w, "\nWhatever the source has beyond these offsets is given up.")
+		}
+		if in.DryRun {
+			fmt.Fprintln(w, "\nDry run: nothing was changed.")
+			return
+		}
+		fmt.Fprintf(w, "\nClients can write to %s.\n", r.GetStandby().GetName())
+	})
 }
 
 func printStandby(w io.Writer, s *adminv1.Standby) {

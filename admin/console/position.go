@@ -7,8 +7,8 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/ops"
+	"github.com/ister-mq/ister/internal/leaf/userinput"
 )
 
 // resetTarget answers GET /ui/reset-target?to=15m&zone=Europe/Berlin&utc_offset=3600 with a ResetOffsetsRequest that
@@ -16,12 +16,12 @@ import (
 // in the reset.
 func resetTarget(w http.ResponseWriter, r *http.Request) {
 	query := r.URL.Query()
-	var request adminv1.ResetOffsetsRequest
-	if err := ops.SetResetTarget(&request, query.Get("to"), time.Now(), zoneOf(query)); err != nil {
+	to, err := userinput.ParsePosition(query.Get("to"), time.Now(), zoneOf(query))
+	if err != nil {
 		writeError(w, http.StatusBadRequest, fmt.Errorf("reset to: got %.40q: %w", query.Get("to"), err))
 		return
 	}
-	writeJSON(w, encode(&request))
+	writeJSON(w, encode(ops.ResetInput{To: to}.Request()))
 }
 
 // zoneOf is the time zone of the browser. A broker without a time zone database uses the browser's current UTC offset

@@ -19,8 +19,7 @@ func (o Options) share(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	o.asCaller(w, r, func(ctx context.Context, admin *client.Client) (any, error) {
-		result, _ := ops.Cluster{Client: admin}.ShareResult(ctx, int32(id))
-		return resultOf(result), nil
+		return resultOf(ops.Cluster{Client: admin}.ShareResult(ctx, int32(id))), nil
 	})
 }
 

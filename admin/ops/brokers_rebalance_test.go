@@ -17,7 +17,9 @@ type skippingBrokers struct {
 	started   int
 }
 
-func (b *skippingBrokers) Rebalance(_ context.Context, r *adminv1.RebalanceRequest) (*adminv1.RebalanceResponse, error) {
+func (b *skippingBrokers) Rebalance(
+	_ context.Context, r *adminv1.RebalanceRequest,
+) (*adminv1.RebalanceResponse, error) {
 	if b.isRunning && !r.GetDryRun() {
 		return &adminv1.RebalanceResponse{Operation: &adminv1.Operation{OperationId: 7}, Attached: true}, nil
 	}

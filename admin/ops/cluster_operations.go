@@ -135,7 +135,9 @@ meanwhile is not counted, so that a new replica always catches up.`,
 		Example: "  ister admin cluster moves throttle 20MiB\n  ister admin cluster moves throttle auto",
 	},
 	Send: func(ctx context.Context, c Cluster, in ThrottleInput) (*adminv1.ThrottleMovesResponse, error) {
-		return c.Operations.ThrottleMoves(ctx, &adminv1.ThrottleMovesRequest{Mode: in.Mode, BytesPerSecond: in.BytesPerSecond})
+		return c.Operations.ThrottleMoves(ctx, &adminv1.ThrottleMovesRequest{
+			Mode: in.Mode, BytesPerSecond: in.BytesPerSecond,
+		})
 	},
 	Summary: func(_ ThrottleInput, r *adminv1.ThrottleMovesResponse) string {
 		return DescribeThrottle(r.GetThrottle())

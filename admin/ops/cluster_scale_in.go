@@ -38,14 +38,16 @@ type ScaleInInput struct {
 	Step   string `flag:"-" required:"true" enum:"start|drain|advance|remove|cancel" doc:"advance until it is empty"`
 
 	MaxMoves int32    `default:"1" min:"1" max:"5" doc:"moves of a batch, 1 to 5"`
-	Revision uint64   `name:"-" doc:"the revision that plan or status showed; refused when the placement has changed since"`
+	Revision uint64   `name:"-" doc:"the revision that plan or status showed; refused if the placement has changed"`
 	Skip     []string `name:"-" doc:"code of a finding that does not count this time; give it once for each"`
 	Reason   string
 }
 
 // ScaleIn takes a step of a scale-in. The CLI has a command for each step.
 var ScaleIn = define(Op[ScaleInInput, *adminv1.ScaleIn]{
-	Info: Info{Tool: "cluster_scale_in", Verb: "cluster.scale_in", Risk: Destructive, Short: "Take a broker out, by stages"},
+	Info: Info{
+		Tool: "cluster_scale_in", Verb: "cluster.scale_in", Risk: Destructive, Short: "Take a broker out, by stages",
+	},
 	Send: func(ctx context.Context, c Cluster, in ScaleInInput) (*adminv1.ScaleIn, error) {
 		step := adminv1.TakeScaleInStepRequest_Step(adminv1.TakeScaleInStepRequest_Step_value[strings.ToUpper(in.Step)])
 		return c.Scaling.TakeScaleInStep(ctx, &adminv1.TakeScaleInStepRequest{
@@ -121,7 +123,7 @@ func waitScaledIn(ctx context.Context, c Cluster, in ScaleInInput, r *adminv1.Sc
 
 // ledAlone counts the partitions that a broker leads as their only replica, among the topics that the caller may see.
 func (c Cluster) ledAlone(ctx context.Context, broker int32) (n int32, _ error) {
-	listed, err := c.Topics.ListTopics(ctx, &adminv1.ListTopicsRequest{BrokerId: broker})
+	listed, err := ListTopics.Send(ctx, c, ListTopicsInput{BrokerID: broker})
 	if err != nil {
 		return 0, err
 	}
@@ -129,11 +131,11 @@ func (c Cluster) ledAlone(ctx context.Context, broker int32) (n int32, _ error) 
 		if t.GetReplicationFactor() > 1 && t.GetUndersizedPartitions() == 0 {
 			continue
 		}
-		described, err := c.Topics.DescribeTopic(ctx, &adminv1.DescribeTopicRequest{Name: t.GetName()})
+		described, err := c.topic(ctx, t.GetName())
 		if err != nil && !client.IsReason(err, "TOPIC_NOT_FOUND") {
 			return 0, err
 		}
-		for _, p := range described.GetTopic().GetPartitions() {
+		for _, p := range described.GetPartitions() {
 			if p.GetLeader() == broker && len(p.GetReplicas()) == 1 {
 				n++
 			}

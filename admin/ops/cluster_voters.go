@@ -35,7 +35,9 @@ var TransferLeadership = define(Op[TransferInput, *adminv1.TransferLeadershipRes
 })
 
 // planTransfer foresees the controller's refusals, since a transfer has no dry run.
-func planTransfer(ctx context.Context, c Cluster, in TransferInput, _ *adminv1.TransferLeadershipResponse) (*Plan, error) {
+func planTransfer(
+	ctx context.Context, c Cluster, in TransferInput, _ *adminv1.TransferLeadershipResponse,
+) (*Plan, error) {
 	status, err := Status.Send(ctx, c, None{})
 	if err != nil {
 		return nil, err

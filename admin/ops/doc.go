@@ -20,9 +20,8 @@
 //	results.go     whether a new broker has its share
 //	findings.go    findings in sentences and in refusals
 //	loads.go       what each broker carries before and after a change
-//	reset.go       where a group's offsets go
 //	verify.go      the result of a comparison of replicas
 //
 // An operation is in a file that is named for its command, and needs no entry here: brokers*.go, cluster_*.go,
-// topics*.go, groups*.go or namespaces*.go.
+// topics*.go, groups*.go, namespaces*.go or transactions*.go.
 package ops

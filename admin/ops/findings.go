@@ -88,11 +88,12 @@ func Obstacles(findings []*adminv1.Finding) string {
 	return words
 }
 
-// abridged is the message of a finding in at most 300 bytes and an ellipsis.
-func abridged(f *adminv1.Finding) string {
-	const most = 300
-	if len(f.GetMessage()) <= most {
-		return f.GetMessage()
+// abridged is the message of a finding, at a length that fits a summary.
+func abridged(f *adminv1.Finding) string { return abridge(f.GetMessage(), 300) }
+
+func abridge(s string, bytesMax int) string {
+	if len(s) <= bytesMax {
+		return s
 	}
-	return strings.ToValidUTF8(f.GetMessage()[:most], "") + "..."
+	return strings.ToValidUTF8(s[:bytesMax], "") + "..."
 }

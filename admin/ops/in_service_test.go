@@ -54,20 +54,24 @@ func (m oneMember) ListMembers(context.Context, *adminv1.ListMembersRequest) (*a
 }
 
 func (oneMember) Decommission(context.Context, *adminv1.DecommissionRequest) (*adminv1.DecommissionResponse, error) {
-	return &adminv1.DecommissionResponse{Warnings: []*adminv1.Finding{{Code: "QUORUM_SMALL"}, {Code: "CAPACITY_AT_RISK"}}}, nil
+	warnings := []*adminv1.Finding{{Code: "QUORUM_SMALL"}, {Code: "CAPACITY_AT_RISK"}}
+	return &adminv1.DecommissionResponse{Warnings: warnings}, nil
 }
 
 func (oneMember) AddNode(context.Context, *adminv1.AddNodeRequest) (*adminv1.AddNodeResponse, error) {
 	return &adminv1.AddNodeResponse{NodeId: 4}, nil
 }
 
-func (oneMember) GetDecommission(context.Context, *adminv1.GetDecommissionRequest) (*adminv1.GetDecommissionResponse, error) {
+func (oneMember) GetDecommission(
+	context.Context, *adminv1.GetDecommissionRequest,
+) (*adminv1.GetDecommissionResponse, error) {
 	return &adminv1.GetDecommissionResponse{}, nil
 }
 
 func TestTheWaitForAJoinEndsWhenTheBrokerIsTakenOutOfService(t *testing.T) {
 	for _, state := range []adminv1.Node_State{adminv1.Node_CORDONED, adminv1.Node_DRAINING, adminv1.Node_DRAINED} {
-		for goal, want := range map[string]string{"": "activate 4", "share": "activate 4", "leave": "--cancel", "stay": "yet"} {
+		wants := map[string]string{"": "activate 4", "share": "activate 4", "leave": "--cancel", "stay": "yet"}
+		for goal, want := range wants {
 			synctest.Test(t, func(t *testing.T) {
 				ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 				defer cancel()
@@ -86,7 +90,9 @@ type oneOperation struct {
 	state adminv1.Operation_State
 }
 
-func (o oneOperation) ListOperations(context.Context, *adminv1.ListOperationsRequest) (*adminv1.ListOperationsResponse, error) {
+func (o oneOperation) ListOperations(
+	context.Context, *adminv1.ListOperationsRequest,
+) (*adminv1.ListOperationsResponse, error) {
 	return &adminv1.ListOperationsResponse{Operations: []*adminv1.Operation{{State: o.state}}}, nil
 }
 
@@ -132,7 +138,9 @@ func (warnsBeforehand) AddNode(_ context.Context, r *adminv1.AddNodeRequest) (*a
 	return out, nil
 }
 
-func (warnsBeforehand) Decommission(context.Context, *adminv1.DecommissionRequest) (*adminv1.DecommissionResponse, error) {
+func (warnsBeforehand) Decommission(
+	context.Context, *adminv1.DecommissionRequest,
+) (*adminv1.DecommissionResponse, error) {
 	return &adminv1.DecommissionResponse{}, nil
 }
 

@@ -19,12 +19,13 @@ type Subject string
 
 // The subjects.
 const (
-	OfNode      Subject = "node"      // an int32, or a []int32 of which an MCP tool takes one
-	OfAddress   Subject = "address"   // a string: the admin address of a broker
-	OfOperation Subject = "operation" // a uint64, which people write as op-17
-	OfTopic     Subject = "topic"
-	OfNamespace Subject = "namespace"
-	OfGroup     Subject = "group"
+	OfNode        Subject = "node"      // an int32, or a []int32 of which an MCP tool takes one
+	OfAddress     Subject = "address"   // a string: the admin address of a broker
+	OfOperation   Subject = "operation" // a uint64, which people write as op-17
+	OfTopic       Subject = "topic"
+	OfNamespace   Subject = "namespace"
+	OfGroup       Subject = "group"
+	OfTransaction Subject = "transaction" // a transactional id
 )
 
 // Input is one field of an operation's inputs. Its type is a bool, string, int32, int64, uint64, time.Duration,
@@ -38,7 +39,7 @@ const (
 //	required  "true" if it must be given; an argument must, unless it is in brackets
 //	default, enum, min, max   as for the inputs of a verb
 //
-// DryRun, PlacementRevision and Reason mean the same in every operation, and need no tags.
+// DryRun, PlacementRevision, Reason, Config and DeleteConfig mean the same in every operation, and need no tags.
 type Input struct {
 	Name, Flag, Arg, Doc string
 	Of                   Subject
@@ -58,9 +59,11 @@ const (
 )
 
 var commonTags = map[string]reflect.StructTag{
-	dryRunField:   `doc:"show what would be done, and change nothing"`,
-	revisionField: `name:"-" doc:"refuse unless the cluster is still at this placement revision"`,
-	"Reason":      `doc:"why, for the record"`,
+	dryRunField:    `doc:"show what would be done, and change nothing"`,
+	revisionField:  `name:"-" doc:"refuse unless the cluster is still at this placement revision"`,
+	"Config":       `doc:"settings by their Kafka names, such as {\"retention.ms\": \"60000\"}"`,
+	"DeleteConfig": `doc:"settings that go back to their defaults"`,
+	"Reason":       `doc:"why, for the record"`,
 }
 
 // None is the inputs of an operation that has none.
@@ -141,7 +144,7 @@ func (i Input) Parse(in any, word string) (err error) {
 	case *uint64:
 		*field, err = strconv.ParseUint(strings.TrimPrefix(word, "op-"), 10, 64)
 		if err != nil || *field == 0 {
-			err = errors.New("expected op-N with N of 1 or more")
+			err = errors.New("expected op-N with N of 1 or more, as `cluster operations list` shows")
 		}
 	default:
 		panic(fmt.Sprintf("ops: a %T is not read from one word", field))

@@ -16,6 +16,7 @@ import (
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/client"
+	"github.com/ister-mq/ister/admin/ops"
 	"github.com/ister-mq/ister/internal/leaf/names"
 	"github.com/ister-mq/ister/internal/leaf/sleep"
 	"github.com/ister-mq/ister/internal/leaf/userinput"
@@ -190,15 +191,15 @@ func (s session) createInNamespace(ctx context.Context, name names.Topic, topic 
 		return err
 	}
 	defer admin.Close()
-	_, err = admin.Namespaces.CreateNamespace(ctx, &adminv1.CreateNamespaceRequest{Name: name.Namespace})
+	_, err = ops.CreateNamespace.Call(ctx, admin, ops.CreateNamespaceInput{Name: name.Namespace})
 	if err == nil || client.IsReason(err, "NAMESPACE_EXISTS") {
-		_, err = admin.Topics.CreateTopic(ctx, &adminv1.CreateTopicRequest{
+		_, err = ops.CreateTopic.Call(ctx, admin, ops.CreateTopicInput{
 			Name: name.String(), Partitions: int32(topic.Partitions), Config: topic.Configs,
 		})
 	}
 	if client.IsReason(err, "TOPIC_EXISTS") {
 		if err = nil; len(topic.Configs) > 0 {
-			_, err = admin.Topics.AlterTopic(ctx, &adminv1.AlterTopicRequest{Name: name.String(), Config: topic.Configs})
+			_, err = ops.AlterTopic.Call(ctx, admin, ops.AlterTopicInput{Name: name.String(), Config: topic.Configs})
 		}
 	}
 	if refusal := client.AsRefusal(err); refusal != nil && refusal.Kind == adminv1.Refusal_INVALID {

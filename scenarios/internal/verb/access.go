@@ -248,7 +248,7 @@ var attempts = []attempt{
 		return err
 	}},
 	{"create a topic", []string{"admin", "operator"}, func(ctx context.Context, who *person) error {
-		_, err := who.admin.Topics.CreateTopic(ctx, &adminv1.CreateTopicRequest{Name: "tried", DryRun: true})
+		_, err := ops.CreateTopic.Call(ctx, who.admin, ops.CreateTopicInput{Name: "tried", DryRun: true})
 		return err
 	}},
 	{"balance the brokers", []string{"admin", "operator"}, func(ctx context.Context, who *person) error {

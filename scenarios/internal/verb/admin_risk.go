@@ -6,35 +6,30 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ister-mq/ister/admin/ops"
+	"github.com/ister-mq/ister/internal/leaf/xslices"
 	"github.com/ister-mq/ister/scenarios/internal/spec"
 )
 
-// The commands of ister admin by their risk. One that is in no list counts as destructive, so a new command is safe
-// until somebody lists it.
+// The commands of ister admin by their risk, where that is not the risk of an operation of package ops. Any other
+// command counts as destructive, so a new one is safe until somebody lists it.
 var (
 	adminReads = []string{
-		"access explain", "access status", "acls list", "audit", "backup list", "backup verify", "brokers balance",
-		"brokers leader-broker", "brokers list", "capacity plan", "cluster health", "cluster join-tokens list",
-		"cluster members", "cluster moves", "cluster onboarding plan", "cluster onboarding status",
-		"cluster operations list", "cluster operations show", "cluster preflight decommission", "cluster preflight join",
-		"cluster preflight remove", "cluster preflight upgrade", "cluster scale-in plan", "cluster scale-in status",
-		"cluster status", "cluster tls status", "cluster upgrade status", "config list", "groups describe", "groups lag",
-		"groups list", "namespaces list", "quotas list", "roles list", "schemas check", "schemas export", "schemas get",
-		"schemas list", "store list", "tokens list", "topics describe", "topics list", "topics settings",
-		"topics standby", "transactions describe", "transactions list", "users list", "verify",
+		"access explain", "access status", "acls list", "audit", "backup list", "backup verify", "capacity plan",
+		"cluster health", "cluster onboarding plan", "cluster preflight decommission", "cluster preflight join",
+		"cluster preflight remove", "cluster preflight upgrade", "cluster scale-in plan", "cluster tls status",
+		"config list", "groups lag", "quotas list", "roles list", "schemas check", "schemas export", "schemas get",
+		"schemas list", "store list", "tokens list", "topics settings", "users list", "verify",
 	}
 	// adminShows only read while they have neither an argument nor a flag.
 	adminShows    = []string{"cluster balancing", "log-level", "schemas config", "schemas mode"}
 	adminAdditive = []string{
-		"acls allow", "backup create", "brokers activate", "brokers add", "brokers uncordon", "cluster add-node",
-		"cluster join-tokens create", "cluster promote-node", "log-level", "namespaces create", "schemas register",
-		"tokens create", "topics add-partitions", "topics create", "users create",
+		"acls allow", "backup create", "log-level", "schemas register", "tokens create", "topics add-partitions",
+		"users create",
 	}
 	adminDisruptive = []string{
-		"access disable", "access enable", "acls deny", "acls remove", "brokers cordon", "brokers rebalance",
-		"brokers unload", "cluster balancing", "cluster demote-node", "cluster moves throttle",
-		"cluster operations cancel", "cluster transfer-leadership", "cluster voters set", "quotas remove", "quotas set",
-		"topics move", "topics set-replication", "users alter",
+		"access disable", "access enable", "acls deny", "acls remove", "brokers cordon", "cluster balancing",
+		"cluster moves throttle", "quotas remove", "quotas set", "users alter",
 	}
 )
 
@@ -48,6 +43,9 @@ func (l adminLine) risk() spec.Risk {
 		return spec.Additive
 	case slices.Contains(adminDisruptive, l.path):
 		return spec.Disruptive
+	}
+	if op, isThere := xslices.Find(ops.Table(), func(op *ops.Entry) bool { return op.Command != "" && op.Path() == l.path }); isThere {
+		return spec.Risk(op.Risk)
 	}
 	return spec.Destructive
 }

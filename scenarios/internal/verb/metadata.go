@@ -13,9 +13,9 @@ import (
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/client"
+	"github.com/ister-mq/ister/admin/ops"
 	"github.com/ister-mq/ister/scenarios/internal/load"
 	"github.com/ister-mq/ister/scenarios/internal/spec"
-	"github.com/ister-mq/ister/setups"
 )
 
 type metadataInputs struct {
@@ -65,13 +65,13 @@ func init() {
 		done:    outcomes{waited(isTrue("agree", "difference", "difference", "views", "answered"))},
 	}, metadataCompare, nil)
 	define(meta{
-		name: "namespace.create", needs: []setups.Ability{setups.AbilityAdmin}, risk: spec.Additive, doc: "Create a namespace, unless it is there.", command: "ister admin namespaces create {name}",
+		op: ops.CreateNamespace.Entry, doc: "Create a namespace, unless it is there.", command: "ister admin namespaces create {name}",
 	}, namespaceCreate, nil)
 	define(meta{
-		name: "namespace.delete", needs: []setups.Ability{setups.AbilityAdmin}, risk: spec.Destructive, doc: "Delete an empty namespace.", command: "ister admin namespaces delete {name}",
+		op: ops.DeleteNamespace.Entry, isQuiet: true, doc: "Delete an empty namespace.", command: "ister admin namespaces delete {name}",
 	}, namespaceDelete, nil)
 	define(meta{
-		name: "topic.delete", needs: []setups.Ability{setups.AbilityAdmin}, risk: spec.Destructive, doc: "Delete topics with their records.",
+		op: ops.DeleteTopic.Entry, isQuiet: true, doc: "Delete topics with their records.",
 		command: "for i in $(seq {count}); do ister admin topics delete {name}$i; done",
 	}, withAdmin(topicDelete), nil)
 }
@@ -184,11 +184,7 @@ func (out *metadataOutputs) describe(m *kmsg.MetadataResponse) {
 }
 
 func namespaceCreate(ctx context.Context, env *ClusterEnv, in namespaceInputs) (namespaceInputs, error) {
-	admin, err := env.Admin()
-	if err != nil {
-		return in, err
-	}
-	_, err = admin.Namespaces.CreateNamespace(ctx, &adminv1.CreateNamespaceRequest{Name: in.Name})
+	_, err := perform(ctx, env, ops.CreateNamespace, ops.CreateNamespaceInput{Name: in.Name})
 	if err != nil && !isKind(err, adminv1.Refusal_EXISTS) {
 		return in, fmt.Errorf("create namespace %s: %w", in.Name, err)
 	}
@@ -197,11 +193,7 @@ func namespaceCreate(ctx context.Context, env *ClusterEnv, in namespaceInputs) (
 
 func namespaceDelete(ctx context.Context, env *ClusterEnv, in namespaceDeleteInputs) (namespaceInputs, error) {
 	out := namespaceInputs{Name: in.Name}
-	admin, err := env.Admin()
-	if err != nil {
-		return out, err
-	}
-	_, err = admin.Namespaces.DeleteNamespace(ctx, &adminv1.DeleteNamespaceRequest{Name: in.Name})
+	_, err := perform(ctx, env, ops.DeleteNamespace, ops.DeleteNamespaceInput{Name: in.Name})
 	if err != nil && !(in.MissingOK && isKind(err, adminv1.Refusal_NOT_FOUND)) {
 		return out, fmt.Errorf("delete namespace %s: %w", in.Name, err)
 	}
@@ -221,7 +213,7 @@ func topicDelete(ctx context.Context, _ *ClusterEnv, admin *client.Client, in de
 		if in.Count > 1 {
 			name = fmt.Sprintf("%s%d", in.Name, i+1)
 		}
-		answer, err := admin.Topics.DeleteTopic(ctx, &adminv1.DeleteTopicRequest{Name: name})
+		answer, err := ops.DeleteTopic.Call(ctx, admin, ops.DeleteTopicInput{Name: name})
 		switch {
 		case err == nil:
 			out.Deleted++

@@ -115,7 +115,8 @@ func runPlain(
 		return out, err
 	}
 	out.Summary = report.Summary
-	raw, _ := protojson.MarshalOptions{UseProtoNames: true, EmitUnpopulated: true}.Marshal(report.Response) // It was decoded.
+	// What was decoded can be encoded.
+	raw, _ := protojson.MarshalOptions{UseProtoNames: true, EmitUnpopulated: true}.Marshal(report.Response)
 	decoder := json.NewDecoder(bytes.NewReader(raw))
 	decoder.UseNumber()
 	return out, cmp.Or(report.Err(err), decoder.Decode(&out.JSON))

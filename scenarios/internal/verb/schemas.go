@@ -15,6 +15,7 @@ import (
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/client"
+	"github.com/ister-mq/ister/admin/ops"
 	"github.com/ister-mq/ister/internal/leaf/sleep"
 	"github.com/ister-mq/ister/internal/schema"
 	"github.com/ister-mq/ister/scenarios/internal/spec"
@@ -155,8 +156,8 @@ func startSchemas(ctx context.Context, env *ClusterEnv, admin *client.Client, in
 	for _, topic := range in.Topics {
 		_, err := w.register(ctx, registries[0], topic)
 		if err == nil {
-			request := &adminv1.AlterTopicRequest{Name: topic, Config: map[string]string{"value.schema.validation": "payload"}}
-			_, err = admin.Topics.AlterTopic(ctx, request)
+			request := ops.AlterTopicInput{Name: topic, Config: map[string]string{"value.schema.validation": "payload"}}
+			_, err = ops.AlterTopic.Call(ctx, admin, request)
 		}
 		if err != nil {
 			return none{}, fmt.Errorf("have topic %s validate its values: %w", topic, err)

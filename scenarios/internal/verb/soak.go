@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/ister-mq/ister/admin/adminv1"
+	"github.com/ister-mq/ister/admin/ops"
 	"github.com/ister-mq/ister/scenarios/internal/history"
 	"github.com/ister-mq/ister/scenarios/internal/load"
 	"github.com/ister-mq/ister/scenarios/internal/nemesis"
@@ -271,7 +271,7 @@ func (s *soak) remove(ctx context.Context, names []string) error {
 		if err != nil {
 			return err
 		}
-		if _, err := admin.Topics.DeleteTopic(ctx, &adminv1.DeleteTopicRequest{Name: name}); err != nil {
+		if _, err := ops.DeleteTopic.Call(ctx, admin, ops.DeleteTopicInput{Name: name}); err != nil {
 			return fmt.Errorf("delete topic %s: %w", name, err)
 		}
 	}

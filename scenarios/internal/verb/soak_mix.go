@@ -127,7 +127,7 @@ func (s *soak) unloaded(ctx context.Context, id int64) error {
 		return err
 	}
 	return poll(ctx, lookEvery, func() (bool, string, error) {
-		if out, err = certifyAgain(ctx, s.env, nodeInputs{NodeID: id}, out); err != nil {
+		if out, err = certifyAgain(ctx, s.env.ClusterEnv, nodeInputs{NodeID: id}, out); err != nil {
 			return false, err.Error(), nil
 		}
 		return out.Empty, out.Certificate, nil

@@ -179,7 +179,7 @@ func scaleIn(ctx context.Context, env *ClusterEnv, in scaleInInputs) (out scaleI
 		return in.Step != "advance", fmt.Sprintf("%d replicas are left", after.GetReplicas()), nil
 	}
 	err := poll(ctx, lookEvery, func() (isDone bool, waitsFor string, err error) {
-		err = env.insist(ctx, append([]string{"STALE_REVISION"}, ops.Passing...), func(admin *client.Client) (err error) {
+		err = insist(ctx, env, append([]string{"STALE_REVISION"}, ops.Passing...), func(admin *client.Client) (err error) {
 			isDone, waitsFor, err = step(admin)
 			return err
 		})

@@ -15,6 +15,7 @@ import (
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/client"
+	"github.com/ister-mq/ister/admin/ops"
 	"github.com/ister-mq/ister/admin/records"
 	"github.com/ister-mq/ister/internal/leaf/sleep"
 	"github.com/ister-mq/ister/scenarios/internal/history"
@@ -164,7 +165,7 @@ func standbySource(ctx context.Context, env *ClusterEnv, in placeInputs) (placeO
 }
 
 func standbyFollow(ctx context.Context, env *ClusterEnv, admin *client.Client, in followInputs) (followOutputs, error) {
-	request := &adminv1.FollowTopicRequest{Name: in.Name, Source: &adminv1.Source{Topic: in.Source}}
+	request := ops.FollowInput{Name: in.Name, Source: &adminv1.Source{Topic: in.Source}}
 	if request.Source.Cluster = in.Cluster; in.Remote && in.Cluster == "" {
 		bootstrap, err := env.bootstrapOf("")
 		if err != nil {
@@ -172,7 +173,7 @@ func standbyFollow(ctx context.Context, env *ClusterEnv, admin *client.Client, i
 		}
 		request.Source.Cluster = strings.Join(bootstrap.Addresses, ",")
 	}
-	made, err := admin.Topics.FollowTopic(ctx, request)
+	made, err := ops.FollowTopic.Call(ctx, admin, request)
 	if err != nil {
 		return followOutputs{}, fmt.Errorf("follow %s: %w", in.Source, err)
 	}
@@ -232,10 +233,10 @@ func standbyPromote(ctx context.Context, env *TrafficEnv, admin *client.Client, 
 		}
 		l.Close() // nobody will answer what is under way
 	}
-	request := &adminv1.PromoteTopicRequest{Name: in.Name, Force: in.Force, AcceptDataLoss: in.AcceptDataLoss}
+	request := ops.PromoteTopicInput{Name: in.Name, Force: in.Force, AcceptDataLoss: in.AcceptDataLoss}
 	start := time.Now()
 	for {
-		r, err := admin.Topics.PromoteTopic(ctx, request)
+		r, err := ops.PromoteTopic.Call(ctx, admin, request)
 		out.TookMS = since(start)
 		if err == nil {
 			out.Promoted = true

@@ -279,14 +279,10 @@ func createOnAdmin(ctx context.Context, env *TrafficEnv, name string, in createI
 	if err != nil {
 		return "", "", true, err
 	}
-	dispatch := adminv1.Dispatch_RELIABLE
-	if in.Dispatch != dispatchReliable {
-		dispatch = adminv1.Dispatch_NON_RELIABLE
+	request := ops.CreateTopicInput{
+		Name: name, Partitions: int32(in.Partitions), ReplicationFactor: int32(in.Replicas), DispatchStrategy: in.Dispatch, Config: in.config(),
 	}
-	request := &adminv1.CreateTopicRequest{
-		Name: name, Partitions: int32(in.Partitions), ReplicationFactor: int32(in.Replicas), Dispatch: dispatch, Config: in.config(),
-	}
-	answer, err := admin.Topics.CreateTopic(ctx, request)
+	answer, err := ops.CreateTopic.Call(ctx, admin, request)
 	if err != nil {
 		return "", "", client.AsRefusal(err) != nil && !client.IsReason(err, client.ReasonOutcomeUnknown), err
 	}

@@ -63,6 +63,8 @@ func Lookup(name string) (*Verb, bool) {
 type meta struct {
 	// op is the admin operation that the verb performs. It gives the name, the risk, the needs and disturbs.
 	op *ops.Entry
+	// isQuiet says that op is no disturbance despite its risk, since it leaves the other topics alone.
+	isQuiet bool
 
 	name, doc, command string
 	// note is the summary of a step that was done, with {output} for outputs. Its
@@ -121,7 +123,7 @@ func define[P part, In, Out any](
 func newVerb(m meta, inputs, outputs spec.Type) *Verb {
 	if m.op != nil {
 		m.name, m.risk, m.needs = m.op.Verb, spec.Risk(m.op.Risk), []setups.Ability{setups.AbilityAdmin}
-		m.disturbs = m.risk == spec.Disruptive || m.risk == spec.Destructive
+		m.disturbs = !m.isQuiet && (m.risk == spec.Disruptive || m.risk == spec.Destructive)
 	}
 	v := &Verb{
 		Signature: spec.Signature{Name: m.name, Doc: m.doc, Risk: m.risk, Inputs: inputs, Outputs: outputs, Pollable: m.risk == spec.ReadOnly},

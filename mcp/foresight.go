@@ -7,6 +7,7 @@ import (
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/client"
+	"github.com/ister-mq/ister/admin/ops"
 )
 
 // A suggested call costs an agent a turn, so it is tried before it is suggested: its arguments are checked, and a change
@@ -128,9 +129,9 @@ func (s *Server) mayRead(ctx context.Context, topic string) error {
 	if err != nil || !who.GetEnabled() {
 		return nil
 	}
-	for _, host := range []string{"", "127.0.0.1"} {
-		question := &adminv1.ExplainRequest{Principal: who.GetPrincipal(), Action: "read", Resource: "topic:" + topic, Host: host}
-		if may, err := s.admin.Access.Explain(ctx, question); err != nil || may.GetAllowed() {
+	question := ops.AboutTopic(who, "read", topic)
+	for _, question.From = range []string{"", "127.0.0.1"} {
+		if may, err := ops.Explain.Call(ctx, s.admin, question); err != nil || may.GetAllowed() {
 			return nil
 		}
 	}

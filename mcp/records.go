@@ -16,6 +16,7 @@ import (
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/client"
+	"github.com/ister-mq/ister/admin/ops"
 	"github.com/ister-mq/ister/admin/records"
 	"github.com/ister-mq/ister/internal/kafkalogin"
 	"github.com/ister-mq/ister/internal/leaf/plural"
@@ -129,9 +130,7 @@ func (s *Server) onKafka(ctx context.Context, in input, action string) (*adminv1
 // mayFromAnywhere keeps an ACL for this machine's address from serving a remote caller: Kafka's port sees only ours.
 func (s *Server) mayFromAnywhere(ctx context.Context, who *adminv1.GetAccessResponse, action string,
 	topic *adminv1.Topic) error {
-	may, err := s.admin.Access.Explain(ctx,
-		&adminv1.ExplainRequest{Principal: who.GetPrincipal(), Action: action,
-			Resource: "topic:" + topic.GetKafkaName()})
+	may, err := ops.Explain.Call(ctx, s.admin, ops.AboutTopic(who, action, topic.GetKafkaName()))
 	if err != nil || may.GetAllowed() || !who.GetEnabled() {
 		return err
 	}

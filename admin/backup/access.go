@@ -12,6 +12,7 @@ import (
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/client"
+	"github.com/ister-mq/ister/admin/ops"
 )
 
 // Access is who may do what. It has no password and no token, nor anything made of them: a backup that is stolen lets nobody in.
@@ -178,7 +179,7 @@ func (o Options) requireFirstAdmin(ctx context.Context) error {
 
 // addRules adds ACLs in such an order that none allows before all deny.
 func (o Options) addRules(ctx context.Context, rules []Rule) error {
-	change := &adminv1.ChangeRulesRequest{}
+	var change ops.RuleChange
 	var denying, allowing []Rule
 	for _, r := range rules {
 		switch {
@@ -194,7 +195,7 @@ func (o Options) addRules(ctx context.Context, rules []Rule) error {
 	}
 	err := o.createLiterals(ctx, denying)
 	if err == nil && len(change.Add) > 0 {
-		_, err = o.Admin.Access.ChangeRules(ctx, change)
+		_, err = ops.ChangeRules.Call(ctx, o.Admin, change)
 	}
 	if err != nil {
 		return err
@@ -205,8 +206,8 @@ func (o Options) addRules(ctx context.Context, rules []Rule) error {
 // createUser also gives it the roles that have lost their last ACL. Only a role that exists can be granted, so each of
 // them has an ACL meanwhile, which denies something that nobody does.
 func (o Options) createUser(ctx context.Context, u User) error {
-	request := &adminv1.CreateUserRequest{Name: u.Name, Roles: u.Roles, WithoutPassword: true}
-	_, err := o.Admin.Access.CreateUser(ctx, request)
+	request := ops.NewUser{Name: u.Name, Roles: u.Roles, NoPassword: true}
+	_, err := ops.CreateUser.Call(ctx, o.Admin, request)
 	if !client.IsReason(err, "ROLE_NOT_FOUND") {
 		return err
 	}
@@ -217,13 +218,11 @@ func (o Options) createUser(ctx context.Context, u User) error {
 			Resource: "delegation-token:" + restoreClientID,
 		})
 	}
-	addition := &adminv1.ChangeRulesRequest{Add: meanwhile}
-	if _, err := o.Admin.Access.ChangeRules(ctx, addition); err != nil {
+	if _, err := ops.ChangeRules.Call(ctx, o.Admin, ops.RuleChange{Add: meanwhile}); err != nil {
 		return err
 	}
-	_, err = o.Admin.Access.CreateUser(ctx, request)
-	removal := &adminv1.ChangeRulesRequest{Remove: meanwhile}
-	_, notRemoved := o.Admin.Access.ChangeRules(context.WithoutCancel(ctx), removal)
+	_, err = ops.CreateUser.Call(ctx, o.Admin, request)
+	_, notRemoved := ops.ChangeRules.Call(context.WithoutCancel(ctx), o.Admin, ops.RuleChange{Remove: meanwhile})
 	return cmp.Or(err, notRemoved)
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/client"
+	"github.com/ister-mq/ister/admin/ops"
 )
 
 // clusterConfig returns the settings that are set for all brokers.
@@ -51,8 +52,7 @@ func (r *restore) restoreClusterConfig(ctx context.Context) error {
 		r.configLeftOut = slices.Sorted(maps.Keys(lacking))
 		return nil
 	}
-	request := &adminv1.AlterBrokerConfigRequest{Config: lacking}
-	if _, err := r.Admin.BrokerConfig.AlterBrokerConfig(ctx, request); err != nil {
+	if _, err := ops.AlterBrokerConfig.Call(ctx, r.Admin, ops.BrokerSettings{Set: lacking}); err != nil {
 		return fmt.Errorf("restore the settings of brokers: %w", err)
 	}
 	return nil

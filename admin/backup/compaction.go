@@ -39,9 +39,9 @@ func holdCompaction(ctx context.Context, admin *client.Client, topics []Topic, a
 	if len(h.topics) == 0 {
 		return h, nil
 	}
-	held, err := admin.Topics.HoldCompaction(ctx, &adminv1.HoldCompactionRequest{TopicIds: h.topics})
+	held, err := askForHold(ctx, admin, h.topics, "")
 	for n := 1; isUnavailable(err) && n < attempts && sleep.For(ctx, momentPause) == nil; n++ {
-		held, err = admin.Topics.HoldCompaction(ctx, &adminv1.HoldCompactionRequest{TopicIds: h.topics})
+		held, err = askForHold(ctx, admin, h.topics, "")
 	}
 	if h.isDenied = client.IsReason(err, "NOT_AUTHORIZED"); h.isDenied {
 		return h, nil
@@ -82,7 +82,7 @@ func (h *compactionHold) renew(ctx context.Context) error {
 	defer cancel()
 	var held *adminv1.HoldCompactionResponse
 	ask := func(ctx context.Context) (err error) {
-		held, err = h.admin.Topics.HoldCompaction(ctx, &adminv1.HoldCompactionRequest{HoldId: h.id})
+		held, err = askForHold(ctx, h.admin, nil, h.id)
 		return err
 	}
 	err := ask(ctx)
@@ -117,4 +117,11 @@ func (h *compactionHold) checkCovers(ctx context.Context, copied []Topic) error 
 		}
 	}
 	return nil
+}
+
+// askForHold begins a hold on topics, or renews the hold that has an id.
+func askForHold(
+	ctx context.Context, admin *client.Client, topicIDs []string, holdID string,
+) (*adminv1.HoldCompactionResponse, error) {
+	return admin.Topics.HoldCompaction(ctx, &adminv1.HoldCompactionRequest{TopicIds: topicIDs, HoldId: holdID})
 }

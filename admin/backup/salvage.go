@@ -35,11 +35,14 @@ type unreadError struct{ why string }
 func (e *unreadError) Error() string { return e.why }
 
 // read asks for batches of a replica. If the call fails, the admin client has already retried it.
-func (s *survivor) read(ctx context.Context, r *adminv1.ReadReplicaRequest) (*adminv1.ReadReplicaResponse, error) {
+func (s *survivor) read(
+	ctx context.Context, name, topicID string, partition int32, offset int64,
+) (*adminv1.ReadReplicaResponse, error) {
 	if gone := s.gone.Load(); gone != nil {
 		return nil, gone
 	}
-	got, err := s.admin.Salvage.ReadReplica(ctx, r)
+	got, err := s.admin.Salvage.ReadReplica(ctx,
+		&adminv1.ReadReplicaRequest{Name: name, TopicId: topicID, Partition: partition, Offset: offset})
 	if err == nil || ctx.Err() != nil || client.IsReason(err, "NOT_AUTHORIZED") {
 		return got, err
 	}
@@ -248,8 +251,7 @@ func replicaReader(topics []Topic, best map[replicaKey]heldBy) fetcher {
 	}
 	return func(ctx context.Context, p partitionOf, from int64, _ isolation) (fetched, error) {
 		t := byID[p.id]
-		request := &adminv1.ReadReplicaRequest{Name: t.Name, TopicId: t.ID, Partition: p.index, Offset: from}
-		got, err := best[replicaKey{t.ID, p.index}].broker.read(ctx, request)
+		got, err := best[replicaKey{t.ID, p.index}].broker.read(ctx, t.Name, t.ID, p.index, from)
 		if err == nil && got.GetLogStart() > from {
 			err = kerr.OffsetOutOfRange
 		}

@@ -248,8 +248,7 @@ func (m *Manifest) salvageSchemas(ctx context.Context, topics []*adminv1.Topic, 
 func lastRecords(ctx context.Context, t *adminv1.Topic, replica heldBy) (map[string][]byte, error) {
 	last := map[string][]byte{}
 	for at := replica.GetLogStart(); at < replica.GetLogEnd(); {
-		got, err := replica.broker.read(ctx,
-			&adminv1.ReadReplicaRequest{Name: t.GetName(), TopicId: t.GetTopicId(), Offset: at})
+		got, err := replica.broker.read(ctx, t.GetName(), t.GetTopicId(), 0, at)
 		if err != nil {
 			return nil, err
 		}

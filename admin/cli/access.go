@@ -28,8 +28,7 @@ authorization on with its first admin. Any other cluster also needs the last lin
 
 From then on nobody may do anything that no ACL allows. ACLs are made with acls, and
 come with the roles of users. The cluster refuses every change that would leave no admin.`,
-		a.accessStatusCommand(), a.accessSwitchCommand("enable", "Switch authorization on: from then on ACLs decide who may do what", true), a.accessSwitchCommand("disable", "Switch authorization off: everybody may do everything again", false),
-		a.accessExplainCommand())
+		a.accessStatusCommand())
 }
 
 func (a *app) accessStatusCommand() *cobra.Command {
@@ -53,53 +52,28 @@ func (a *app) accessStatusCommand() *cobra.Command {
 	}
 }
 
-func (a *app) accessSwitchCommand(name, short string, enabled bool) *cobra.Command {
-	return &cobra.Command{
-		Use: name, Short: short, Args: noArguments,
-		RunE: a.run(func(c *call) error {
-			return show(c, c.Access.SwitchAccess, &adminv1.SwitchAccessRequest{Enabled: enabled},
-				func(w io.Writer, r *adminv1.SwitchAccessResponse) {
-					if enabled {
-						fmt.Fprintln(w, "Authorization is on.")
-					} else {
-						fmt.Fprintln(w, "Authorization is off: everybody who reaches the cluster may do everything.")
-					}
-				})
-		}),
-	}
-}
-
-func (a *app) accessExplainCommand() *cobra.Command {
-	var request adminv1.ExplainRequest
-	c := &cobra.Command{
-		Use: "explain USER ACTION RESOURCE", Short: "Say whether somebody may do something, and which ACL decides",
-		Long: `Say whether somebody may do something, and which ACL decides.
-
-` + ruleHelp,
-		Example: `  ister admin access explain anna read topic:orders
-  ister admin access explain anna alter cluster.node`,
-		Args: arguments("USER ACTION RESOURCE", "anna read topic:orders"),
-		RunE: a.run(func(c *call) error {
-			request.Principal, request.Action, request.Resource = c.args[0], c.args[1], c.args[2]
-			return show(c, c.Access.Explain, &request, func(w io.Writer, r *adminv1.ExplainResponse) {
-				may := "may not"
-				if r.GetAllowed() {
-					may = "may"
-				}
-				fmt.Fprintf(w, "%s %s %s %s: ", request.GetPrincipal(), may, request.GetAction(), request.GetResource())
-				if r.GetRule() == nil {
-					fmt.Fprintln(w, "no rule allows it.")
-				} else {
-					fmt.Fprintf(w, "a rule says %s.\n", ruleWords(r.GetRule()))
-				}
-				if !r.GetEnabled() {
-					fmt.Fprintln(w, "Authorization is off, so the ACLs do not count yet: see `ister admin access --help`.")
-				}
-			})
-		}),
-	}
-	c.Flags().StringVar(&request.Host, "from", "", "IP address that the user connects from")
-	return c
+func init() {
+	alsoAs(ops.SwitchAccess,
+		ops.Info{Command: "access disable", Short: "Switch authorization off: everybody may do everything again"},
+		func(in *ops.Authorization) { in.Off = true })
+	adjusts(ops.Explain, func(_ *app, c *cobra.Command, _ *ops.Question) {
+		c.Args = arguments("USER ACTION RESOURCE", "anna read topic:orders")
+	})
+	printsWith(ops.Explain, func(w io.Writer, _ *call, in ops.Question, r *adminv1.ExplainResponse) {
+		may := "may not"
+		if r.GetAllowed() {
+			may = "may"
+		}
+		fmt.Fprintf(w, "%s %s %s %s: ", in.User, may, in.Action, in.Resource)
+		if r.GetRule() == nil {
+			fmt.Fprintln(w, "no rule allows it.")
+		} else {
+			fmt.Fprintf(w, "a rule says %s.\n", ruleWords(r.GetRule()))
+		}
+		if !r.GetEnabled() {
+			fmt.Fprintln(w, "Authorization is off, so the ACLs do not count yet: see `ister admin access --help`.")
+		}
+	})
 }
 
 // arguments wants as many arguments as there are words in names.
@@ -111,13 +85,6 @@ func arguments(names, example string) cobra.PositionalArgs {
 		return nil
 	}
 }
-
-const ruleHelp = `USER is a name, Role:NAME, or "*" for everybody. ACTION is read, write, create, delete,
-alter, describe, alter-configs, describe-configs or all. RESOURCE is topic:NAME,
-group:NAME, transactional-id:NAME (orders-* for a prefix, "*" for all), cluster, or a
-part of it: cluster.node, cluster.controller, cluster.placement, cluster.access. A topic has
-either of its names, and topic:/hr/* stands for the namespace hr. A * is a wildcard only
-at the end, and one ACL has one name: one that could never match is refused.`
 
 // ruleWords gives "allow User:anna read topic:orders".
 func ruleWords(r *adminv1.Rule) string {
@@ -136,12 +103,16 @@ func ruleResource(r *adminv1.Rule) string {
 	return r.GetResource()
 }
 
-// changeRules is the request for the rule of a command with --literal.
-func changeRules(rule *adminv1.Rule, isLiteral bool) *adminv1.ChangeRulesRequest {
+// literally is the rule of a command with --literal.
+func literally(rule *adminv1.Rule, isLiteral bool) []*adminv1.Rule {
 	if isLiteral {
 		rule.Literal = &isLiteral
 	}
-	return &adminv1.ChangeRulesRequest{IsTyped: !isLiteral}
+	return []*adminv1.Rule{rule}
+}
+
+func (c *call) changeRules(ctx context.Context, in ops.RuleChange) (*adminv1.ChangeRulesResponse, error) {
+	return ops.ChangeRules.Call(ctx, c.Client, in)
 }
 
 const literalHelp = "take the names letter by letter: a * at the end of one is no wildcard"
@@ -150,7 +121,7 @@ func (a *app) aclsCommand() *cobra.Command {
 	return newGroup("acls", "ACLs, which say who may do what",
 		`ACLs, which say who may do what. kafka-acls shows and changes the same ones.
 
-`+ruleHelp+`
+`+ops.RuleHelp+`
 
 What an ACL denies no other ACL allows.`,
 		a.aclsListCommand(), a.aclsAddCommand("allow", "Add an ACL that allows a user to do something"), a.aclsAddCommand("deny", "Add an ACL that forbids a user to do something, whatever other ACLs allow"), a.aclsRemoveCommand())
@@ -180,14 +151,12 @@ func printRules(w io.Writer, listed *adminv1.ListRulesResponse) {
 func (a *app) aclsAddCommand(effect, short string) *cobra.Command {
 	rule, isLiteral := &adminv1.Rule{Effect: effect}, false
 	c := &cobra.Command{
-		Use: effect + " USER ACTION RESOURCE", Short: short, Long: short + ".\n\n" + ruleHelp,
+		Use: effect + " USER ACTION RESOURCE", Short: short, Long: short + ".\n\n" + ops.RuleHelp,
 		Example: fmt.Sprintf("  ister admin acls %s anna read topic:orders\n  ister admin acls %s Role:payments write 'topic:pay-*'", effect, effect),
 		Args:    arguments("USER ACTION RESOURCE", "anna read topic:orders"),
 		RunE: a.run(func(c *call) error {
 			rule.Principal, rule.Action, rule.Resource = c.args[0], c.args[1], c.args[2]
-			request := changeRules(rule, isLiteral)
-			request.Add = append(request.Add, rule)
-			return show(c, c.Access.ChangeRules, request,
+			return show(c, c.changeRules, ops.RuleChange{Add: literally(rule, isLiteral), IsTyped: !isLiteral},
 				func(w io.Writer, r *adminv1.ChangeRulesResponse) {
 					for _, f := range r.GetWarnings() {
 						warning := fmt.Sprintf("Warning: %s; %s. [%s]\n", capital(f.GetMessage()), f.GetRemedy(), f.GetCode())
@@ -205,13 +174,11 @@ func (a *app) aclsAddCommand(effect, short string) *cobra.Command {
 func (a *app) aclsRemoveCommand() *cobra.Command {
 	rule, isLiteral := &adminv1.Rule{}, false
 	c := &cobra.Command{
-		Use: "remove allow|deny USER ACTION RESOURCE", Short: "Remove an ACL, given as acls list shows it", Long: "Remove an ACL, given as acls list shows it.\n\n" + ruleHelp,
+		Use: "remove allow|deny USER ACTION RESOURCE", Short: "Remove an ACL, given as acls list shows it", Long: "Remove an ACL, given as acls list shows it.\n\n" + ops.RuleHelp,
 		Args: arguments("allow|deny USER ACTION RESOURCE", "allow anna read topic:orders"),
 		RunE: a.run(func(c *call) error {
 			rule.Effect, rule.Principal, rule.Action, rule.Resource = c.args[0], c.args[1], c.args[2], c.args[3]
-			request := changeRules(rule, isLiteral)
-			request.Remove = append(request.Remove, rule)
-			return show(c, c.Access.ChangeRules, request,
+			return show(c, c.changeRules, ops.RuleChange{Remove: literally(rule, isLiteral), IsTyped: !isLiteral},
 				func(w io.Writer, r *adminv1.ChangeRulesResponse) {
 					fmt.Fprintf(w, "This rule is gone: %s.\n", ruleWords(r.GetRemoved()[0]))
 				})

@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/ister-mq/ister/admin/adminv1"
+	"github.com/ister-mq/ister/admin/ops"
 )
 
 func (a *app) configSetCommand() *cobra.Command {
@@ -22,8 +22,8 @@ log.retention.ms reaches every topic without a value of its own, and the records
 See config list for the names.`,
 		Example: `  ister admin config set log.retention.ms=3d num.partitions=6
   ister admin config set 2 max.connections=500`,
-	}, func(c *call, request *adminv1.AlterBrokerConfigRequest) (err error) {
-		request.Config, err = settings(c.command, c.args)
+	}, func(c *call, request *ops.BrokerSettings) (err error) {
+		request.Set, err = settings(c.command, c.args)
 		if wrong, isUsage := errors.AsType[*usageError](err); isUsage { // Here they are arguments, not a flag.
 			wrong.message = strings.TrimPrefix(wrong.message, "--config: ")
 			wrong.advice = "for example config set log.retention.ms=3d"
@@ -39,17 +39,17 @@ func (a *app) configUnsetCommand() *cobra.Command {
 
 Without ID it takes back the cluster's value, and those of single brokers stay.`,
 		Example: "  ister admin config unset log.retention.ms",
-	}, func(c *call, request *adminv1.AlterBrokerConfigRequest) error {
-		request.DeleteConfig = c.args
+	}, func(c *call, request *ops.BrokerSettings) error {
+		request.Unset = c.args
 		return nil
 	})
 }
 
 // alterBrokersCommand completes a command whose arguments fill puts into the request.
 func (a *app) alterBrokersCommand(
-	command *cobra.Command, fill func(*call, *adminv1.AlterBrokerConfigRequest) error,
+	command *cobra.Command, fill func(*call, *ops.BrokerSettings) error,
 ) *cobra.Command {
-	var request adminv1.AlterBrokerConfigRequest
+	var request ops.BrokerSettings
 	command.Args = func(command *cobra.Command, args []string) error {
 		if len(args) > 0 {
 			return nil
@@ -61,14 +61,16 @@ func (a *app) alterBrokersCommand(
 			return err
 		}
 		subject := "The cluster"
-		if request.BrokerId != 0 {
-			subject = fmt.Sprintf("Broker %d", request.BrokerId)
+		if request.BrokerID != 0 {
+			subject = fmt.Sprintf("Broker %d", request.BrokerID)
 		}
-		return show(c, c.BrokerConfig.AlterBrokerConfig, &request, func(w io.Writer, r *adminv1.AlterBrokerConfigResponse) {
-			printSettings(w, subject, r.GetConfig(), r.GetDryRun())
-		})
+		r, err := ops.AlterBrokerConfig.Call(c.context, c.Client, request)
+		if err != nil {
+			return err
+		}
+		return c.print(r, func(w io.Writer) { printSettings(w, subject, r.GetConfig(), r.GetDryRun()) })
 	})
-	brokerFlag(command, &request.BrokerId)
+	brokerFlag(command, &request.BrokerID)
 	dryRunFlag(command, &request.DryRun)
 	return command
 }

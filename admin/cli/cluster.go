@@ -16,7 +16,7 @@ import (
 func (a *app) clusterCommand() *cobra.Command {
 	return newGroup("cluster", "Members of the cluster, and operations under way",
 		"Members of the cluster, and operations under way.",
-		a.healthCommand(), a.recoverCommand(), a.balancingCommand(), a.tlsCommand(),
+		a.healthCommand(), a.balancingCommand(), a.tlsCommand(),
 		joinTokensGroup(), preflightGroup(), onboardingGroup(), scaleInGroup(), upgradeGroup(),
 		newGroup("voters", "How many voters the controller keeps by itself",
 			"How many voters the controller keeps by itself. cluster status shows them."),

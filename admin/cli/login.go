@@ -15,6 +15,7 @@ import (
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/client"
+	"github.com/ister-mq/ister/admin/ops"
 	"github.com/ister-mq/ister/internal/leaf/names"
 	"github.com/ister-mq/ister/internal/leaf/userinput"
 )
@@ -80,8 +81,7 @@ func (c *call) createLoginToken(password string, valid time.Duration) (*adminv1.
 	}
 	defer as.Close()
 	host, _ := os.Hostname()
-	request := &adminv1.CreateTokenRequest{ValidSeconds: int64(valid / time.Second), Note: "login on " + host}
-	return as.Access.CreateToken(c.context, request)
+	return ops.CreateToken.Call(c.context, as, ops.NewToken{Valid: valid, Note: "login on " + host})
 }
 
 func (a *app) logoutCommand() *cobra.Command {
@@ -96,7 +96,7 @@ func (a *app) logoutCommand() *cobra.Command {
 				_, _ = fmt.Fprintln(c.stderr, "Warning: the token is an OIDC issuer's, and stays valid until it expires.")
 			} else {
 				id, _, _ := strings.Cut(strings.TrimPrefix(c.as.Token, "ister-admin-"), "-")
-				_, revoked = c.Access.RevokeToken(c.context, &adminv1.RevokeTokenRequest{Id: id})
+				_, revoked = ops.RevokeToken.Call(c.context, c.Client, ops.TokenID{ID: id})
 			}
 			name, err := c.keep(func(one *client.Context) { one.User, one.Token = "", "" })
 			if err != nil {

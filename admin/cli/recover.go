@@ -7,64 +7,24 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/ister-mq/ister/admin/adminv1"
-	"github.com/ister-mq/ister/admin/client"
+	"github.com/ister-mq/ister/admin/ops"
 	"github.com/ister-mq/ister/internal/leaf/plural"
 )
 
-func (a *app) recoverCommand() *cobra.Command {
-	var request adminv1.RecoverClusterRequest
-	var unsafe bool
-	c := &cobra.Command{
-		Use: "recover", Short: "Go on without the majority of the voters, when it is lost for ever",
-		Long: `Go on without the majority of the voters, when it is lost for ever.
-
-A cluster elects no controller while most of its voters are down. If you can start one
-of them again, do that, and nothing is lost. If their machines or disks are gone for
-ever, ask any broker that is left. The one with the newest metadata becomes the only
-voter, the others that answer follow it by themselves, and no broker has to be
-restarted. Brokers that do not answer are given up: their replicas are made anew on
-others, and they are told to stop when they come back.
-
-Without --confirm, or with --dry-run, nothing is changed. The command then says what is
-lost, and which confirmation to give. If a partition would lose records, --accept-data-loss
-is needed too.`,
-		Example: `  ister admin cluster recover --unsafe --dry-run
-  ister admin cluster recover --unsafe --confirm lose-1f2e3d4c`,
-		Args: noArguments,
-		RunE: a.run(func(c *call) error {
-			if !unsafe {
-				return c.misuse("recovering a cluster can lose changes and records",
-					"start the lost voters again if that is possible; else see what is lost with: "+c.command.CommandPath()+" --unsafe --dry-run")
+func init() {
+	adjusts(ops.RecoverCluster, func(_ *app, c *cobra.Command, _ *ops.Recovery) {
+		isUnsafe := c.Flags().Bool("unsafe", false, "needed, since changes and records may be lost")
+		afterInputs(c, func() error {
+			if *isUnsafe {
+				return nil
 			}
-			unconfirmed := request.GetConfirmation() == "" && !request.GetDryRun()
-			request.DryRun = request.GetDryRun() || unconfirmed
-			r, err := c.Cluster.RecoverCluster(c.context, &request)
-			if err != nil {
-				return err
-			}
-			if err := c.print(r, func(w io.Writer) { printRecovery(w, r, c.command.CommandPath()) }); err != nil || !unconfirmed {
-				return err
-			}
-			return &client.Refusal{
-				Kind: adminv1.Refusal_PRECONDITION, Reason: adminv1.Reason_UNCLEAN_ELECTION_REFUSED.String(), Subject: "confirmation",
-				Message: "the cluster was not recovered: the loss is not confirmed", Advice: "repeat the command with " + confirmationFlags(r),
-			}
-		}),
-	}
-	c.Flags().BoolVar(&unsafe, "unsafe", false, "needed, since changes and records may be lost")
-	c.Flags().StringVar(&request.Confirmation, "confirm", "", "do it, and lose what the dry run with this confirmation named")
-	c.Flags().BoolVar(&request.AcceptDataLoss, "accept-data-loss", false, "give up the records that no survivor has")
-	dryRunFlag(c, &request.DryRun)
-	return c
-}
-
-// confirmationFlags are those that carry out the recovery of a dry run.
-func confirmationFlags(r *adminv1.RecoverClusterResponse) string {
-	flags := "--confirm " + r.GetConfirmation()
-	if len(r.GetDamaged()) > 0 {
-		flags += " --accept-data-loss"
-	}
-	return flags
+			return misuse(c, "recovering a cluster can lose changes and records",
+				"start the lost voters again if that is possible; else see what is lost with: "+c.CommandPath()+" --unsafe --dry-run")
+		})
+	})
+	printsWith(ops.RecoverCluster, func(w io.Writer, c *call, _ ops.Recovery, r *adminv1.RecoverClusterResponse) {
+		printRecovery(w, r, c.command.CommandPath())
+	})
 }
 
 func printRecovery(w io.Writer, r *adminv1.RecoverClusterResponse, command string) {
@@ -101,7 +61,7 @@ func printRecovery(w io.Writer, r *adminv1.RecoverClusterResponse, command strin
 	}
 	fmt.Fprintln(w)
 	if r.GetDryRun() {
-		fmt.Fprintf(w, "Nothing was changed. If the lost brokers can never be started again:\n  %s --unsafe %s\n", command, confirmationFlags(r))
+		fmt.Fprintf(w, "Nothing was changed. If the lost brokers can never be started again:\n  %s --unsafe %s\n", command, ops.ConfirmationFlags(r))
 		return
 	}
 	fmt.Fprintf(w, "The cluster goes on: broker %d is the controller, and the others follow it.\n", r.GetNodeId())

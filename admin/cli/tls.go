@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/ister-mq/ister/admin/adminv1"
+	"github.com/ister-mq/ister/admin/ops"
 )
 
 func (a *app) tlsCommand() *cobra.Command {
@@ -17,16 +18,7 @@ func (a *app) tlsCommand() *cobra.Command {
 A cluster that was started without --secure comes to TLS while it runs: make it optional,
 change the clients one by one, and then make it required. The file tls/ca.crt in the data
 directory of any broker is what clients need.`,
-		a.tlsStatusCommand(),
-		a.tlsModeCommand("optional", "Serve clients with and without TLS", adminv1.Tls_OPTIONAL, `Serve clients with and without TLS.
-
-The first time this makes a CA, and every broker gets a certificate. Brokers go on calling
-each other without TLS until it is required.`),
-		a.tlsModeCommand("required", "Serve nobody without TLS, brokers included", adminv1.Tls_REQUIRED, `Serve nobody without TLS, brokers included.
-
-Refused while a broker has no certificate or does not run: it could not come back. Clients
-that speak no TLS are cut off; status says how many there are.`),
-		a.rotateCommand())
+		a.tlsStatusCommand())
 }
 
 func (a *app) tlsStatusCommand() *cobra.Command {
@@ -40,50 +32,45 @@ func (a *app) tlsStatusCommand() *cobra.Command {
 	}
 }
 
-func (a *app) tlsModeCommand(use, short string, mode adminv1.Tls_Mode, long string) *cobra.Command {
-	request := adminv1.ChangeTlsRequest{Mode: mode}
-	c := &cobra.Command{
-		Use: use, Short: short, Long: long, Args: noArguments,
-		RunE: a.run(func(c *call) error {
-			return show(c, c.Cluster.ChangeTls, &request, func(w io.Writer, r *adminv1.ChangeTlsResponse) {
-				switch {
-				case r.GetBefore() == mode:
-					fmt.Fprintf(w, "TLS is %s already; nothing was changed.\n", use)
-				case r.GetDryRun():
-					fmt.Fprintf(w, "Dry run: TLS would be %s; nothing was changed.\n", use)
-				default:
-					fmt.Fprintf(w, "TLS is %s from now on.\n", use)
-				}
-			})
-		}),
-	}
-	dryRunFlag(c, &request.DryRun)
-	return c
-}
+func init() {
+	alsoAs(ops.ChangeTLS, ops.Info{
+		Command: "cluster tls optional", Short: "Serve clients with and without TLS",
+		Long: `Serve clients with and without TLS.
 
-func (a *app) rotateCommand() *cobra.Command {
-	request := adminv1.ChangeTlsRequest{RotateCa: true}
-	c := &cobra.Command{
-		Use: "rotate-ca", Short: "Take the next of three steps to another CA",
+The first time this makes a CA, and every broker gets a certificate. Brokers go on calling
+each other without TLS until it is required.`,
+	}, func(in *ops.TLSChange) { in.Mode = adminv1.Tls_OPTIONAL })
+	alsoAs(ops.ChangeTLS, ops.Info{
+		Command: "cluster tls required", Short: "Serve nobody without TLS, brokers included",
+		Long: `Serve nobody without TLS, brokers included.
+
+Refused while a broker has no certificate or does not run: it could not come back. Clients
+that speak no TLS are cut off; status says how many there are.`,
+	}, func(in *ops.TLSChange) { in.Mode = adminv1.Tls_REQUIRED })
+	alsoAs(ops.ChangeTLS, ops.Info{
+		Command: "cluster tls rotate-ca", Short: "Take the next of three steps to another CA",
 		Long: `Take the next of three steps to another CA.
 
 The first step has every broker trust a new CA beside the old one; give clients the new
 tls/ca.crt then, which has both. The second has the new one sign, and brokers get new
 certificates. The third ends the trust in the old one. Each is refused while a broker has
 not followed the one before.`,
-		Args: noArguments,
-		RunE: a.run(func(c *call) error {
-			return show(c, c.Cluster.ChangeTls, &request, func(w io.Writer, r *adminv1.ChangeTlsResponse) {
-				if r.GetDryRun() {
-					fmt.Fprintln(w, "Dry run: every broker is ready for the next step; nothing was changed.")
-					return
-				}
-				printTLS(w, r.GetTls())
-			})
-		}),
-	}
-	dryRunFlag(c, &request.DryRun)
-	return c
+	}, func(in *ops.TLSChange) { in.RotateCA = true })
+	printsWith(ops.ChangeTLS, func(w io.Writer, c *call, in ops.TLSChange, r *adminv1.ChangeTlsResponse) {
+		mode := c.command.Name()
+		switch {
+		case in.RotateCA && r.GetDryRun():
+			fmt.Fprintln(w, "Dry run: every broker is ready for the next step; nothing was changed.")
+		case in.RotateCA:
+			printTLS(w, r.GetTls())
+		case r.GetBefore() == in.Mode:
+			fmt.Fprintf(w, "TLS is %s already; nothing was changed.\n", mode)
+		case r.GetDryRun():
+			fmt.Fprintf(w, "Dry run: TLS would be %s; nothing was changed.\n", mode)
+		default:
+			fmt.Fprintf(w, "TLS is %s from now on.\n", mode)
+		}
+	})
 }
 
 var authorityUses = map[adminv1.Authority_Use]string{

@@ -13,6 +13,7 @@ import (
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/client"
+	"github.com/ister-mq/ister/admin/ops"
 	"github.com/ister-mq/ister/internal/kafkalogin"
 	"github.com/ister-mq/ister/internal/leaf/names"
 	"github.com/ister-mq/ister/internal/leaf/userinput"
@@ -66,7 +67,7 @@ func (o Options) records(r *http.Request, action, topic string) ([]kgo.Opt, erro
 	if !who.GetEnabled() {
 		return out, nil
 	}
-	may, err := admin.Access.Explain(r.Context(), &adminv1.ExplainRequest{Principal: who.GetPrincipal(), Action: action, Resource: "topic:" + topic})
+	may, err := ops.Explain.Call(r.Context(), admin, ops.AboutTopic(who, action, topic))
 	if err != nil {
 		return nil, err
 	}
@@ -95,7 +96,7 @@ func (o Options) login(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	defer admin.Close()
-	made, err := admin.Access.CreateToken(r.Context(), &adminv1.CreateTokenRequest{ValidSeconds: int64(sessionValid / time.Second), Note: "console"})
+	made, err := ops.CreateToken.Call(r.Context(), admin, ops.NewToken{Valid: sessionValid, Note: "console"})
 	if err != nil {
 		writeError(w, http.StatusForbidden, err)
 		return
@@ -137,7 +138,7 @@ func (o Options) logout(w http.ResponseWriter, r *http.Request) {
 			defer admin.Close()
 			id := strings.Split(as.Token, "-")
 			// One that has ended already is as good.
-			_, _ = admin.Access.RevokeToken(r.Context(), &adminv1.RevokeTokenRequest{Id: id[max(len(id)-2, 0)]})
+			_, _ = ops.RevokeToken.Call(r.Context(), admin, ops.TokenID{ID: id[max(len(id)-2, 0)]})
 		}
 	}
 	http.SetCookie(w, o.cookie(r, "", -time.Second))

@@ -15,6 +15,7 @@ import (
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/client"
+	"github.com/ister-mq/ister/admin/ops"
 	"github.com/ister-mq/ister/internal/leaf/certs"
 	"github.com/ister-mq/ister/internal/leaf/userinput"
 )
@@ -70,12 +71,12 @@ func (o *operator) keepClosed(ctx context.Context, now look) error {
 	if err != nil {
 		return err
 	}
-	for _, user := range []*adminv1.CreateUserRequest{
-		{Name: operatorUser, Roles: []string{"operator"}, WithoutPassword: true},
+	for _, user := range []ops.NewUser{
+		{Name: operatorUser, Roles: []string{"operator"}, NoPassword: true},
 		{Name: adminUser, Roles: []string{"admin"}, Password: password},
 	} {
-		if _, err := now.client.Access.CreateUser(ctx, user); err != nil && !client.IsReason(err, "USER_EXISTS") {
-			return fmt.Errorf("make the user %s: %w", user.GetName(), err)
+		if _, err := ops.CreateUser.Call(ctx, now.client, user); err != nil && !client.IsReason(err, "USER_EXISTS") {
+			return fmt.Errorf("make the user %s: %w", user.Name, err)
 		}
 	}
 	// Only an admin can switch it on. That also proves that the password in the Secret lets people in.
@@ -86,7 +87,7 @@ func (o *operator) keepClosed(ctx context.Context, now look) error {
 		return err
 	}
 	defer admin.Close()
-	if _, err := admin.Access.SwitchAccess(ctx, &adminv1.SwitchAccessRequest{Enabled: true}); err != nil {
+	if _, err := ops.SwitchAccess.Call(ctx, admin, ops.Authorization{}); err != nil {
 		return fmt.Errorf("switch authorization on as %s, with the password in Secret %s: %w",
 			adminUser, o.adminSecret, err)
 	}

@@ -23,5 +23,5 @@
 //	verify.go      the result of a comparison of replicas
 //
 // An operation is in a file that is named for its command, and needs no entry here: brokers*.go, cluster_*.go,
-// topics*.go, groups*.go, namespaces*.go or transactions*.go.
+// topics*.go, groups*.go, namespaces*.go, transactions*.go, users*.go, tokens*.go or access*.go.
 package ops

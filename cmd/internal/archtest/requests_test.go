@@ -18,23 +18,6 @@ var requestSenders = []string{"admin/", "mcp", "scenarios/", "setups/", "isterte
 // readPrefixes begin the names of the requests that change nothing.
 var readPrefixes = []string{"Get", "List", "Describe", "Explain", "Check", "Probe", "Read", "Verify"}
 
-// stillBuiltTwice are the requests of the operations that are not in the table yet. The list only shrinks.
-var stillBuiltTwice = []string{
-	"AlterBrokerConfigRequest",
-	"AlterUserRequest",
-	"ChangeRulesRequest",
-	"ChangeTlsRequest",
-	"CreateTokenRequest",
-	"CreateUserRequest",
-	"DeleteUserRequest",
-	"ExplainRequest",
-	"HoldCompactionRequest",
-	"ReadReplicaRequest",
-	"RecoverClusterRequest",
-	"RevokeTokenRequest",
-	"SwitchAccessRequest",
-}
-
 // TestEachChangeIsRequestedInOnePlace counts where a request is built: by a literal, a variable or new. A read counts
 // only if its literal has several fields, since there is one way to ask for a list, or for a thing by its name.
 func TestEachChangeIsRequestedInOnePlace(t *testing.T) {
@@ -55,11 +38,8 @@ func TestEachChangeIsRequestedInOnePlace(t *testing.T) {
 		t.Fatal("the test finds no requests")
 	}
 	for _, name := range slices.Sorted(maps.Keys(places)) {
-		switch isTwice, isListed := len(places[name]) > 1, slices.Contains(stillBuiltTwice, name); {
-		case isTwice && !isListed:
+		if len(places[name]) > 1 {
 			t.Errorf("%s is built in %s: make it one operation of admin/ops, and call that", name, places[name])
-		case isListed && !isTwice:
-			t.Errorf("%s is built in one place: take it out of stillBuiltTwice", name)
 		}
 	}
 }

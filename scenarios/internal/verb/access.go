@@ -147,10 +147,10 @@ func accessClose(ctx context.Context, env *ClusterEnv, _ none) (accessCloseOutpu
 		return out, err
 	}
 	// In a secure run it is on already, for the runner alone.
-	if _, err := runner.Access.SwitchAccess(ctx, &adminv1.SwitchAccessRequest{}); err != nil {
+	if _, err := ops.SwitchAccess.Call(ctx, runner, ops.Authorization{Off: true}); err != nil {
 		return out, err
 	}
-	if _, err := runner.Access.DeleteUser(ctx, &adminv1.DeleteUserRequest{Name: User}); err != nil && !client.IsReason(err, "USER_NOT_FOUND") {
+	if _, err := ops.DeleteUser.Call(ctx, runner, ops.UserName{Name: User}); err != nil && !client.IsReason(err, "USER_NOT_FOUND") {
 		return out, err
 	}
 	open, err := adminAs(env, "")
@@ -158,9 +158,8 @@ func accessClose(ctx context.Context, env *ClusterEnv, _ none) (accessCloseOutpu
 		return out, err
 	}
 	defer open.Close()
-	enable := &adminv1.SwitchAccessRequest{Enabled: true}
 	tooEarly := func() error {
-		_, err := open.Access.SwitchAccess(ctx, enable)
+		_, err := ops.SwitchAccess.Call(ctx, open, ops.Authorization{})
 		if client.IsReason(err, "LAST_ADMIN") {
 			out.TooEarly++
 			return nil
@@ -174,7 +173,7 @@ func accessClose(ctx context.Context, env *ClusterEnv, _ none) (accessCloseOutpu
 		return out, err
 	}
 	for _, role := range accessRoles {
-		made, err := open.Access.CreateUser(ctx, &adminv1.CreateUserRequest{Name: role, Roles: []string{role}})
+		made, err := ops.CreateUser.Call(ctx, open, ops.NewUser{Name: role, Roles: []string{role}})
 		if err != nil {
 			return out, fmt.Errorf("make the user %s: %w", role, err)
 		}
@@ -182,7 +181,7 @@ func accessClose(ctx context.Context, env *ClusterEnv, _ none) (accessCloseOutpu
 		if err != nil {
 			return out, err
 		}
-		token, err := as.Access.CreateToken(ctx, &adminv1.CreateTokenRequest{ValidSeconds: 3600, Note: env.RunID})
+		token, err := ops.CreateToken.Call(ctx, as, ops.NewToken{Valid: time.Hour, Note: env.RunID})
 		as.Close()
 		if err != nil {
 			return out, fmt.Errorf("log %s in: %w", role, err)
@@ -197,7 +196,7 @@ func accessClose(ctx context.Context, env *ClusterEnv, _ none) (accessCloseOutpu
 		return out, err
 	}
 	defer root.Close()
-	r, err := root.Access.SwitchAccess(ctx, enable)
+	r, err := ops.SwitchAccess.Call(ctx, root, ops.Authorization{})
 	if err != nil {
 		return out, fmt.Errorf("switch authorization on: %w", err)
 	}
@@ -212,7 +211,7 @@ func accessOpen(ctx context.Context, env *ClusterEnv, in accessOpenInputs) (acce
 		return accessOpenOutputs{}, err
 	}
 	defer root.Close()
-	r, err := root.Access.SwitchAccess(ctx, &adminv1.SwitchAccessRequest{})
+	r, err := ops.SwitchAccess.Call(ctx, root, ops.Authorization{Off: true})
 	if err == nil {
 		env.rootLogin.Store(nil)
 	}
@@ -256,7 +255,7 @@ var attempts = []attempt{
 		return err
 	}},
 	{"make an admin", []string{"admin"}, func(ctx context.Context, who *person) error {
-		_, err := who.admin.Access.AlterUser(ctx, &adminv1.AlterUserRequest{Name: "admin", Grant: []string{"admin"}})
+		_, err := ops.AlterUser.Call(ctx, who.admin, ops.UserChange{Name: "admin", Grant: []string{"admin"}})
 		return err
 	}},
 	{"write a record", []string{"admin", "writer"}, func(ctx context.Context, who *person) error {

@@ -379,7 +379,7 @@ func accessRenew(ctx context.Context, env *ClusterEnv, in accessPasswordInputs) 
 	defer load.end()
 	rotate := func() error {
 		return poll(ctx, lookEvery, func() (bool, string, error) {
-			_, err := root.Cluster.ChangeTls(ctx, &adminv1.ChangeTlsRequest{RotateCa: true})
+			_, err := ops.ChangeTLS.Call(ctx, root, ops.TLSChange{RotateCA: true})
 			if client.IsReason(err, "NODE_NOT_READY") { // a broker has not followed yet
 				return false, err.Error(), nil
 			}

@@ -17,6 +17,7 @@ import (
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/client"
+	"github.com/ister-mq/ister/admin/ops"
 	"github.com/ister-mq/ister/internal/leaf/sleep"
 	"github.com/ister-mq/ister/scenarios/internal/spec"
 	"github.com/ister-mq/ister/setups"
@@ -85,7 +86,7 @@ func accessMisuse(ctx context.Context, env *ClusterEnv, in accessMisuseInputs) (
 	}
 	defer root.Close()
 	token := func(seconds int64) (*adminv1.CreateTokenResponse, error) {
-		return root.Access.CreateToken(ctx, &adminv1.CreateTokenRequest{User: "reader", ValidSeconds: seconds})
+		return ops.CreateToken.Call(ctx, root, ops.NewToken{User: "reader", Valid: time.Duration(seconds) * time.Second})
 	}
 	short, err := token(1)
 	if err != nil {
@@ -95,7 +96,7 @@ func accessMisuse(ctx context.Context, env *ClusterEnv, in accessMisuseInputs) (
 	if err != nil {
 		return out, err
 	}
-	if _, err := root.Access.RevokeToken(ctx, &adminv1.RevokeTokenRequest{Id: revoked.GetInfo().GetId()}); err != nil {
+	if _, err := ops.RevokeToken.Call(ctx, root, ops.TokenID{ID: revoked.GetInfo().GetId()}); err != nil {
 		return out, err
 	}
 	see := func(login client.Options) error {
@@ -119,16 +120,16 @@ func accessMisuse(ctx context.Context, env *ClusterEnv, in accessMisuseInputs) (
 		{"a token with another secret", "LOGIN_FAILED", func() error { return see(client.Options{Token: in.Logins[0] + "X"}) }},
 		{"a wrong password", "LOGIN_FAILED", func() error { return see(client.Options{User: "admin", Password: "wrong"}) }},
 		{"deleting the last admin", "LAST_ADMIN", func() error {
-			_, err := root.Access.DeleteUser(ctx, &adminv1.DeleteUserRequest{Name: "admin"})
+			_, err := ops.DeleteUser.Call(ctx, root, ops.UserName{Name: "admin"})
 			return err
 		}},
 		{"taking the last admin's role", "LAST_ADMIN", func() error {
-			_, err := root.Access.AlterUser(ctx, &adminv1.AlterUserRequest{Name: "admin", Revoke: []string{"admin"}})
+			_, err := ops.AlterUser.Call(ctx, root, ops.UserChange{Name: "admin", Revoke: []string{"admin"}})
 			return err
 		}},
 		{"denying everybody everything", "LAST_ADMIN", func() error {
 			deny := []*adminv1.Rule{{Effect: "deny", Principal: "User:*", Action: "all", Resource: "cluster"}}
-			_, err := root.Access.ChangeRules(ctx, &adminv1.ChangeRulesRequest{Add: deny})
+			_, err := ops.ChangeRules.Call(ctx, root, ops.RuleChange{Add: deny})
 			return err
 		}},
 		{"a Kafka client with a wrong password", "", func() error { return writeAs(ctx, env, "admin", "wrong", "") }},
@@ -173,7 +174,7 @@ func accessPassword(ctx context.Context, env *ClusterEnv, in accessPasswordInput
 	}
 	defer root.Close()
 	user := "billing-" + strings.ToLower(env.RunID)
-	made, err := root.Access.CreateUser(ctx, &adminv1.CreateUserRequest{Name: user, Roles: []string{"writer"}})
+	made, err := ops.CreateUser.Call(ctx, root, ops.NewUser{Name: user, Roles: []string{"writer"}})
 	if err != nil {
 		return out, err
 	}
@@ -210,7 +211,7 @@ func accessPassword(ctx context.Context, env *ClusterEnv, in accessPasswordInput
 	var load sync.WaitGroup
 	load.Go(write) // while the password changes
 	changing.Lock()
-	changed, err := root.Access.AlterUser(ctx, &adminv1.AlterUserRequest{Name: user, NewPassword: true})
+	changed, err := ops.AlterUser.Call(ctx, root, ops.UserChange{Name: user, NewPassword: true})
 	password = cmp.Or(changed.GetPassword(), password)
 	changing.Unlock()
 	load.Wait()

@@ -3,7 +3,7 @@ package verb
 import (
 	"context"
 
-	"github.com/ister-mq/ister/admin/adminv1"
+	"github.com/ister-mq/ister/admin/ops"
 )
 
 // In a secure run clients log in by certificate, as this user, and the cluster serves nobody else.
@@ -20,10 +20,10 @@ func requireLogins(ctx context.Context, env *ClusterEnv) error {
 	if err != nil {
 		return err
 	}
-	if _, err := admin.Access.CreateUser(ctx, &adminv1.CreateUserRequest{Name: User, Roles: []string{"admin"}}); err != nil {
+	if _, err := ops.CreateUser.Call(ctx, admin, ops.NewUser{Name: User, Roles: []string{"admin"}}); err != nil {
 		return err
 	}
 	// That admin has switched authorization on, unless the brokers are of an earlier release.
-	_, err = admin.Access.SwitchAccess(ctx, &adminv1.SwitchAccessRequest{Enabled: true})
+	_, err = ops.SwitchAccess.Call(ctx, admin, ops.Authorization{})
 	return err
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/ister-mq/ister/admin/adminv1"
+	"github.com/ister-mq/ister/admin/ops"
 	"github.com/ister-mq/ister/scenarios/internal/spec"
 	"github.com/ister-mq/ister/setups"
 )
@@ -65,7 +66,7 @@ func clusterRecover(ctx context.Context, env *ClusterEnv, in recoverInputs) (rec
 		if err != nil {
 			return false, "", err
 		}
-		if plan, err = admin.Cluster.RecoverCluster(seen, &adminv1.RecoverClusterRequest{DryRun: true}); err != nil {
+		if plan, err = ops.RecoverCluster.Call(seen, admin, ops.Recovery{DryRun: true}); err != nil {
 			return false, err.Error(), nil
 		}
 		return true, "", nil
@@ -80,8 +81,8 @@ func clusterRecover(ctx context.Context, env *ClusterEnv, in recoverInputs) (rec
 		return out, err
 	}
 	start := time.Now()
-	request := &adminv1.RecoverClusterRequest{Confirmation: plan.GetConfirmation(), AcceptDataLoss: in.AcceptDataLoss}
-	if _, err := admin.Cluster.RecoverCluster(ctx, request); err != nil {
+	request := ops.Recovery{Confirm: plan.GetConfirmation(), AcceptDataLoss: in.AcceptDataLoss}
+	if _, err := ops.RecoverCluster.Call(ctx, admin, request); err != nil {
 		return out, fmt.Errorf("recover the cluster: %w", err)
 	}
 	serves, cancelServes := context.WithTimeout(ctx, in.Within)

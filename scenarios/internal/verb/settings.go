@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/client"
 	"github.com/ister-mq/ister/admin/ops"
 	"github.com/ister-mq/ister/internal/leaf/userinput"
@@ -90,23 +89,23 @@ func alterSettings(ctx context.Context, env *ClusterEnv, name string, settings m
 	if len(settings) == 0 {
 		return nil
 	}
-	request := &adminv1.AlterBrokerConfigRequest{Config: map[string]string{}}
+	request := ops.BrokerSettings{Set: map[string]string{}}
 	if name != "" {
 		id, err := env.nodeID(ctx, name)
 		if err != nil {
 			return err
 		}
-		request.BrokerId = int32(id)
+		request.BrokerID = int32(id)
 	}
 	for _, key := range slices.Sorted(maps.Keys(settings)) {
 		if settings[key] == "" {
-			request.DeleteConfig = append(request.DeleteConfig, key)
+			request.Unset = append(request.Unset, key)
 		} else {
-			request.Config[key] = settings[key]
+			request.Set[key] = settings[key]
 		}
 	}
 	err := insist(ctx, env, ops.Passing, func(admin *client.Client) error {
-		_, err := admin.BrokerConfig.AlterBrokerConfig(ctx, request)
+		_, err := ops.AlterBrokerConfig.Call(ctx, admin, request)
 		return err
 	})
 	if err != nil {

@@ -8,6 +8,7 @@ import (
 	"go/ast"
 	"go/parser"
 	"go/token"
+	"go/types"
 	"maps"
 	"os"
 	"slices"
@@ -15,6 +16,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ister-mq/ister/admin/adminv1"
+	"github.com/ister-mq/ister/admin/ops"
 	"github.com/ister-mq/ister/broker/internal/access"
 	"github.com/ister-mq/ister/broker/internal/adminapi"
 	"github.com/ister-mq/ister/broker/internal/kafka"
@@ -96,6 +99,7 @@ type calls struct {
 	methods map[string]access.Entry
 	called  map[string]map[string]bool // by function, such as mcp.listTopics
 	reached map[string]map[string]bool // methods, as Service/Method
+	toolOf  map[string]string          // by operation, such as "op Unload"
 }
 
 // toolPermissions reads from the source of the MCP server which admin methods each tool calls. So the table
@@ -106,6 +110,7 @@ func toolPermissions(t *testing.T, methods []access.Entry) []access.Entry {
 		c.methods[m.Name] = m
 	}
 	tools := map[string][]string{} // functions by tool
+	c.toolOf = map[string]string{}
 	for _, dir := range []string{"../admin/health", "../admin/ops", "../mcp"} {
 		names, err := os.ReadDir(dir)
 		if err != nil {
@@ -119,6 +124,13 @@ func toolPermissions(t *testing.T, methods []access.Entry) []access.Entry {
 				}
 				c.read(file, tools)
 			}
+		}
+	}
+	for _, op := range ops.Table() { // A plan is bound to the revision, which is read unless the response has it.
+		_, bringsRevision := op.Response.(interface{ GetPlan() *adminv1.Plan })
+		isFenced := slices.ContainsFunc(op.Inputs, func(in ops.Input) bool { return in.Flag == "placement-revision" })
+		if op.Tool != "" && isFenced && !bringsRevision {
+			tools[op.Tool] = append(tools[op.Tool], "ops.placementRevision")
 		}
 	}
 	var out []access.Entry
@@ -181,79 +193,117 @@ func (c *calls) follow(function string, seen, found map[string]bool) {
 	}
 }
 
-// read notes what each function of a file calls, and the rows of tools.
+// read notes what each function and each operation of a file calls, and the rows of tools.
 func (c *calls) read(file *ast.File, tools map[string][]string) {
+	pkg := file.Name.Name
 	for _, d := range file.Decls {
-		f, ok := d.(*ast.FuncDecl)
-		if !ok || f.Body == nil {
-			continue
-		}
-		name := file.Name.Name + "." + f.Name.Name
-		if c.called[name] == nil {
-			c.called[name], c.reached[name] = map[string]bool{}, map[string]bool{}
-		}
-		ast.Inspect(f.Body, func(n ast.Node) bool {
-			switch n := n.(type) {
-			case *ast.CompositeLit:
-				if row, functions := toolRow(file.Name.Name, n); row != "" {
-					tools[row] = functions
-					return false // the table does not call its tools
-				}
-			case *ast.CallExpr:
-				switch f := n.Fun.(type) {
-				case *ast.Ident:
-					c.called[name][file.Name.Name+"."+f.Name] = true
-				case *ast.SelectorExpr:
-					c.called[name][file.Name.Name+"."+f.Sel.Name] = true // a method
-					switch x := f.X.(type) {
-					case *ast.Ident:
-						c.called[name][x.Name+"."+f.Sel.Name] = true
-					case *ast.CallExpr: // such as s.ops().Add
-						if getter, isMethod := x.Fun.(*ast.SelectorExpr); isMethod {
-							c.called[name][getter.Sel.Name+"."+f.Sel.Name] = true
-						}
-					case *ast.SelectorExpr:
-						// The client has methods of its own that repeat the one of the same name.
-						repeated := cmp.Or(repeatedBy[f.Sel.Name], f.Sel.Name)
-						for method := range c.methods {
-							if strings.EqualFold(x.Sel.Name, "admin") && strings.HasSuffix(method, "/"+repeated) {
-								c.reached[name][method] = true
-							}
-						}
-						if method := x.Sel.Name + "Service/" + f.Sel.Name; c.methods[method].Name != "" {
-							c.reached[name][method] = true
-						}
-					}
-				}
+		switch d := d.(type) {
+		case *ast.FuncDecl:
+			if d.Body != nil {
+				c.readBody(pkg, pkg+"."+d.Name.Name, d.Body, tools)
 			}
-			return true
-		})
+		case *ast.GenDecl:
+			if spec, isValue := d.Specs[0].(*ast.ValueSpec); isValue && pkg == "ops" && len(spec.Values) == 1 {
+				c.readBody(pkg, "op "+spec.Names[0].Name, spec.Values[0], tools)
+			}
+		}
 	}
 }
 
-// toolRow gives the name and the functions of a row of the table of tools.
-func toolRow(pkg string, row *ast.CompositeLit) (name string, functions []string) {
+func (c *calls) readBody(pkg, name string, body ast.Node, tools map[string][]string) {
+	if c.called[name] == nil {
+		c.called[name], c.reached[name] = map[string]bool{}, map[string]bool{}
+	}
+	ast.Inspect(body, func(n ast.Node) bool {
+		switch n := n.(type) {
+		case *ast.CompositeLit:
+			if row := c.toolRow(n); row != "" {
+				for _, field := range n.Elts { // The row calls them, and the table does not.
+					c.readBody(pkg, "tool "+row, field, tools)
+				}
+				tools[row] = append(tools[row], "tool "+row)
+				return false
+			}
+		case *ast.KeyValueExpr:
+			key, _ := n.Key.(*ast.Ident)
+			switch value := n.Value.(type) {
+			case *ast.BasicLit:
+				if key != nil && key.Name == "Tool" && pkg == "ops" {
+					c.toolOf[name], _ = strconv.Unquote(value.Value)
+					tools[c.toolOf[name]] = append(tools[c.toolOf[name]], name)
+				}
+			case *ast.Ident:
+				if key != nil && slices.Contains(stepFields, key.Name) {
+					c.called[name][pkg+"."+value.Name] = true
+				}
+			}
+		case *ast.CallExpr:
+			c.readCall(pkg, name, n)
+		}
+		return true
+	})
+}
+
+// stepFields are the fields of tools and operations that hold a function which may ask the cluster.
+var stepFields = []string{"run", "plan", "finish", "entry", "Send", "Plan", "Wait", "Judge"}
+
+func (c *calls) readCall(pkg, name string, call *ast.CallExpr) {
+	switch f := call.Fun.(type) {
+	case *ast.Ident:
+		c.called[name][pkg+"."+f.Name] = true
+	case *ast.SelectorExpr:
+		c.called[name][pkg+"."+f.Sel.Name] = true // a method
+		switch x := f.X.(type) {
+		case *ast.Ident:
+			c.called[name][x.Name+"."+f.Sel.Name] = true
+			c.called[name]["op "+x.Name] = true // an operation, as in Status.Send
+		case *ast.CallExpr: // such as s.ops().Add
+			if getter, isMethod := x.Fun.(*ast.SelectorExpr); isMethod {
+				c.called[name][getter.Sel.Name+"."+f.Sel.Name] = true
+			}
+		case *ast.SelectorExpr:
+			if from, isName := x.X.(*ast.Ident); isName && from.Name == "ops" { // as in ops.Status.Call
+				c.called[name]["op "+x.Sel.Name] = true
+			}
+			if method := x.Sel.Name + "Service/" + f.Sel.Name; c.methods[method].Name != "" {
+				c.reached[name][method] = true
+			}
+		}
+		// The client has methods of its own that repeat the one of the same name.
+		if receiver := types.ExprString(f.X); strings.HasSuffix(strings.ToLower(receiver), "admin") || pkg == "ops" && receiver == "c" {
+			for method := range c.methods {
+				if strings.HasSuffix(method, "/"+cmp.Or(repeatedBy[f.Sel.Name], f.Sel.Name)) {
+					c.reached[name][method] = true
+				}
+			}
+		}
+	}
+}
+
+// toolRow gives the name of a row of the table of tools, and "" for any other literal.
+func (c *calls) toolRow(row *ast.CompositeLit) (name string) {
+	isTool := false
 	for _, e := range row.Elts {
 		pair, ok := e.(*ast.KeyValueExpr)
 		if !ok {
 			continue
 		}
-		key, _ := pair.Key.(*ast.Ident)
-		switch value := constantOf(pair.Value).(type) {
-		case *ast.BasicLit:
-			if key != nil && key.Name == "name" {
+		switch types.ExprString(pair.Key) {
+		case "op":
+			return c.toolOf["op "+strings.Split(types.ExprString(pair.Value)+".", ".")[1]] // as in ops.Unload.Entry
+		case "run", "plan":
+			_, isFunction := pair.Value.(*ast.Ident)
+			isTool = isTool || isFunction
+		case "name":
+			if value, isText := constantOf(pair.Value).(*ast.BasicLit); isText {
 				name, _ = strconv.Unquote(value.Value)
-			}
-		case *ast.Ident:
-			if key != nil && (key.Name == "run" || key.Name == "plan") {
-				functions = append(functions, pkg+"."+value.Name)
 			}
 		}
 	}
-	if len(functions) == 0 {
-		return "", nil
+	if !isTool {
+		return ""
 	}
-	return name, functions
+	return name
 }
 
 // constantOf gives the value of a constant of the same file, and any other expression as it is.

@@ -35,7 +35,7 @@ const (
 
 var proveArgument = argument{
 	name: "prove", kind: kindBoolean, fallback: false,
-	doc: "do it under test traffic, and end with a verdict on whether records were lost",
+	doc: "do it under test traffic, with a verdict on whether records were lost",
 }
 
 // movingTools exist to move partitions. Their proof is inconclusive unless it sees one move.

@@ -142,7 +142,9 @@ func (s *Server) about(all []scenarios.Listed, text string) []scenarios.Listed {
 		}
 	}
 	found := slices.DeleteFunc(slices.Clone(all), func(l scenarios.Listed) bool { return scores[l.ID] == 0 })
-	slices.SortStableFunc(found, func(a, b scenarios.Listed) int { return cmp.Compare(scores[b.ID], scores[a.ID]) })
+	slices.SortStableFunc(found, func(a, b scenarios.Listed) int { // A shorter id says less that was not asked for.
+		return cmp.Or(cmp.Compare(scores[b.ID], scores[a.ID]), cmp.Compare(len(a.ID), len(b.ID)))
+	})
 	found = found[:min(len(found), aboutMax)]
 	for i, l := range found {
 		if !math.IsInf(scores[l.ID], 1) {

@@ -35,7 +35,7 @@ func TestScenariosAreFoundByAUsersWords(t *testing.T) {
 	for _, l := range all {
 		for _, words := range []string{strings.ReplaceAll(l.ID, "-", " "), "prove: " + l.Title} {
 			if !slices.ContainsFunc(s.about(all, words), func(found scenarios.Listed) bool { return found.ID == l.ID }) {
-				t.Errorf("%q does not find %s", words, l.ID)
+				t.Errorf("%q does not find %s, but %v", words, l.ID, s.about(all, words))
 			}
 		}
 	}

@@ -50,7 +50,7 @@ func newStub(t *testing.T) *stub {
 	mux.Handle(adminv1connect.NewGroupsServiceHandler(s))
 	s.serveSchemas(mux)
 	h := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.URL.Path != "/metrics" { // it has none
+		if r.URL.Path != "/metrics" && r.URL.Path != "/healthz" { // they have none
 			s.mu.Lock()
 			s.actors = append(s.actors, r.Header.Get("Ister-Actor"))
 			s.mu.Unlock()

@@ -65,6 +65,22 @@ func (patientOperations) ListOperations(context.Context, *adminv1.ListOperations
 	return &adminv1.ListOperationsResponse{}, nil
 }
 
+type patientAccess struct {
+	adminv1connect.UnimplementedAccessServiceHandler
+}
+
+func (patientAccess) GetAccess(context.Context, *adminv1.GetAccessRequest) (*adminv1.GetAccessResponse, error) {
+	return &adminv1.GetAccessResponse{}, nil
+}
+
+type patientHealth struct {
+	adminv1connect.UnimplementedHealthServiceHandler
+}
+
+func (patientHealth) CheckBroker(context.Context, *adminv1.CheckBrokerRequest) (*adminv1.CheckBrokerResponse, error) {
+	return &adminv1.CheckBrokerResponse{}, nil
+}
+
 func (p *patient) serve(t *testing.T, metrics string) string {
 	t.Helper()
 	mux := http.NewServeMux()
@@ -72,6 +88,8 @@ func (p *patient) serve(t *testing.T, metrics string) string {
 	mux.Handle(adminv1connect.NewBrokersServiceHandler(patientBrokers{p: p}))
 	mux.Handle(adminv1connect.NewTopicsServiceHandler(patientTopics{}))
 	mux.Handle(adminv1connect.NewOperationsServiceHandler(patientOperations{}))
+	mux.Handle(adminv1connect.NewAccessServiceHandler(patientAccess{}))
+	mux.Handle(adminv1connect.NewHealthServiceHandler(patientHealth{}))
 	if metrics != "" {
 		mux.HandleFunc("GET /metrics", func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write([]byte(metrics)) })
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -150,7 +151,7 @@ func readFlags(command *cobra.Command, inputs []ops.Input, in any) (err error) {
 		case !isGiven && input.Arg != "":
 			err = requireID(command, nil)
 		case !isGiven && input.IsRequired:
-			err = requireFlag(command, input.Flag, cmp.Or(subjects[input.Of].example, strings.ToUpper(input.Flag)))
+			err = requireFlag(command, input.Flag, exampleFor(command, input))
 		case !isGiven:
 		case isConfig:
 			pairs, _ := command.Flags().GetStringArray(input.Flag)
@@ -189,4 +190,13 @@ func afterInputs(command *cobra.Command, read func() error) {
 		}
 		return read()
 	}
+}
+
+// exampleFor is a value for an input's flag: that of the command's example, or else one for its subject.
+func exampleFor(command *cobra.Command, input ops.Input) string {
+	words := strings.Fields(command.Example)
+	if at := slices.Index(words, "--"+input.Flag); at >= 0 && at+1 < len(words) {
+		return words[at+1]
+	}
+	return cmp.Or(subjects[input.Of].example, strings.ToUpper(input.Flag))
 }

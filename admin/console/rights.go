@@ -6,6 +6,7 @@ import (
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/client"
+	"github.com/ister-mq/ister/admin/ops"
 )
 
 // actionsMax bounds the actions of one request for rights.
@@ -30,8 +31,8 @@ func rightsOn(ctx context.Context, admin *client.Client, resource string, action
 	for _, action := range actions {
 		may[action] = true
 		if who.GetEnabled() {
-			request := &adminv1.ExplainRequest{Principal: who.GetPrincipal(), Action: action, Resource: resource}
-			decision, err := admin.Access.Explain(ctx, request)
+			question := ops.Question{User: who.GetPrincipal(), Action: action, Resource: resource}
+			decision, err := ops.Explain.Call(ctx, admin, question)
 			may[action] = err != nil || decision.GetAllowed()
 		}
 	}

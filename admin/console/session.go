@@ -117,7 +117,7 @@ func (o Options) changePassword(w http.ResponseWriter, r *http.Request) {
 	as := o.client(r)
 	as.Token, as.User, as.Password = "", names.User(given.User), given.Password
 	respond(w, r, as, func(ctx context.Context, admin *client.Client) (any, error) {
-		_, err := admin.Access.AlterUser(ctx, &adminv1.AlterUserRequest{Name: given.User, Password: given.Next})
+		_, err := ops.AlterUser.Call(ctx, admin, ops.UserChange{Name: given.User, Password: given.Next})
 		if err == nil {
 			http.SetCookie(w, o.cookie(r, "", -time.Second))
 		}

@@ -14,7 +14,7 @@ func TestImageOfBeforeThisStartIsNotActedOn(t *testing.T) {
 	n := &testNode{id: 1, epoch: 7}
 	p := &Plane{control: n}
 	for epoch, want := range map[model.NodeEpoch]bool{0: false, 5: false, 7: true} {
-		im := &metadata.Image{Nodes: map[model.NodeID]*metadata.Node{1: {ID: 1, Epoch: epoch}}}
+		im := &metadata.Image{Level: metadata.LevelLowestServed, Nodes: map[model.NodeID]*metadata.Node{1: {ID: 1, Epoch: epoch}}}
 		if got := p.current(im); got != want {
 			t.Errorf("an image in which this node is at epoch %d is current: %v", epoch, got)
 		}

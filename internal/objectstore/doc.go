@@ -19,6 +19,7 @@
 //	mount.go           a directory that brokers share, which may be unmounted or hang
 //	s3.go              a store in a bucket
 //	s3_upload.go       uploads, and which checksum they carry
+//	pace.go            uploads that are sent piece by piece
 //	s3_response.go     responses with status 200 that are failures
 //	s3_location.go     which bucket at which service
 //	s3_credentials.go  as whom requests are signed

@@ -64,6 +64,9 @@ func (b *bucket) upload(
 	// Without TLS the client would also hash the body with SHA-256, though the checksum is a signed header. It
 	// would then send an empty body without a length, which some services refuse.
 	options.DisableContentSha256 = b.use.isBroker || len(data) == 0
+	if pace, isPaced := ctx.Value(paceKey{}).(Pace); isPaced {
+		options.Progress = progress(pace)
+	}
 	return b.client.PutObject(ctx, b.name, b.prefix+name, bytes.NewReader(data), int64(len(data)), options)
 }
 

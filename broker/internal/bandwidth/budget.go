@@ -1,43 +1,37 @@
 package bandwidth
 
 import (
+	"cmp"
 	"maps"
 	"time"
 
 	"github.com/ister-mq/ister/broker/internal/model"
 )
 
-const (
-	// A broker has producers to protect for writersKept after a write. Beside background work that is writersKeptLong,
-	// since the work itself may be why nothing arrives.
-	writersKept, writersKeptLong = 500 * time.Millisecond, 10 * time.Second
-	// A queue shows a capacity if background work, which takes all that it can, has at least this part of the bytes.
-	fillingPart = 0.125
-	// Bursts queue on a link that is half idle too. On a full one, more than busyPart of the probes wait.
-	busyPart = 0.6
-)
-
-// Budget is that of one broker. Tick has to be called about ten times a second.
+// Budget is that of one broker. Tick has to be called once in each TickInterval.
 type Budget struct {
 	sent, received direction
-	turns          turns
+	scheduler      scheduler
 	paths          map[model.NodeID]*path
-	senders        map[model.NodeID]time.Time // when each last asked for an offer
+	hasNewProbes   bool                    // since the latest sample
+	senders        map[model.NodeID]sender // who copies to this broker
+	offers         map[model.NodeID]*offer // of those to whom it copies
 
 	tickedAt, writersUntil time.Time
-	lateness               time.Duration // a moving mean
+	// saturatedFor is how long producers have been held back. Time beside moves adds nothing, since the moves
+	// may be the cause.
+	saturatedFor time.Duration
+	saturatedAt  time.Time
+	lateness     time.Duration // of ticks, as a moving mean
 }
 
 // NewBudget takes the bytes a second that an operator has declared for each direction, or 0.
 func NewBudget(now time.Time, declared int64) *Budget {
 	d := direction{capacity: capacity{declared: float64(declared)}, limit: usablePart * float64(declared)}
-	b := &Budget{
-		sent: d, received: d, turns: turns{settledAt: now}, tickedAt: now,
-		paths: map[model.NodeID]*path{}, senders: map[model.NodeID]time.Time{},
+	return &Budget{
+		sent: d, received: d, scheduler: scheduler{settledAt: now}, tickedAt: now,
+		paths: map[model.NodeID]*path{}, senders: map[model.NodeID]sender{}, offers: map[model.NodeID]*offer{},
 	}
-	b.sent.waits.extra = extraCommits
-	b.received.waits.extra = extraSyncs
-	return b
 }
 
 // Sent counts bytes that have left without a turn.
@@ -51,9 +45,13 @@ func (b *Budget) Received(now time.Time, rank Rank, bytes int) {
 	if rank != Client || bytes == 0 {
 		return
 	}
-	b.writersUntil = now.Add(writersKept)
-	if b.HasBackground() {
-		b.writersUntil = now.Add(writersKeptLong)
+	switch {
+	case b.HasBackground():
+		b.writersUntil = now.Add(writersKept)
+	case b.received.hasClientsInEachTick(): // The first tick without a write shows that they have ended.
+		b.writersUntil = now.Add(TickInterval)
+	default:
+		b.writersUntil = now.Add(recent / 2)
 	}
 }
 
@@ -62,8 +60,8 @@ func (b *Budget) HasWriters(now time.Time) bool { return now.Before(b.writersUnt
 
 // Facts are what a tick needs to know of the broker.
 type Facts struct {
-	// Commit is the mean wait of the produces since the previous tick, and Sync that of in-sync followers for their disk.
-	// Each is 0 if there was none.
+	// Commit is the mean wait of the produces since the previous tick, and Sync that of in-sync followers for their
+	// disk. Each is 0 if there was none.
 	Commit, Sync time.Duration
 	// Lateness is how long after its time this tick has run.
 	Lateness time.Duration
@@ -78,51 +76,108 @@ func (b *Budget) Tick(now time.Time, f Facts) {
 		return
 	}
 	b.tickedAt = now
-	b.lateness += time.Duration(usualWeight * float64(f.Lateness-b.lateness))
 	b.settle(now)
-	maps.DeleteFunc(b.senders, func(_ model.NodeID, at time.Time) bool { return now.Sub(at) > senderKept })
+	b.forget(now)
 	out, in := &b.sent, &b.received
 	out.tick(took)
 	in.tick(took)
-	isQuiet := !b.HasBackground()
-	out.waits.slack = 2 * max(out.slack(), in.slack()) // A commit waits at both ends.
-	in.waits.slack = out.waits.slack
-	out.waits.note(now, f.Commit, isQuiet, out.isBlameless())
-	in.waits.note(now, f.Sync, isQuiet, in.isBlameless())
-	// Probes that are overdue may stand in the longest queue of all.
-	if queues, areFresh := b.ownQueues(now); areFresh || len(b.paths) == 0 {
-		out.noteQueue(queues.out, b.queueTarget(), b.queueNoise())
-		in.noteQueue(queues.back, b.queueTarget(), b.queueNoise())
-	}
+	out.work = b.outgoing(now, took, f)
+	in.work = b.incoming(now)
+	b.noteWaits(now, f)
+	b.noteProbes(now, f)
 	out.learn(now, took, out.isFull(f))
 	in.learn(now, took, in.isFull(f) || f.IsOwnLimit)
+	out.step(now, took)
+	in.step(now, took)
+}
 
-	// Receiving begins without a limit, since the senders begin slowly.
-	if b.HasWriters(now) {
-		out.adjust(now, took, out.waits.firstAllowance())
-		in.adjust(now, took, 0)
-	} else {
-		out.rest(out.waits.firstAllowance())
-		in.rest(0)
+// forget drops what is no longer heard of.
+func (b *Budget) forget(now time.Time) {
+	b.scheduler.forget(now)
+	maps.DeleteFunc(b.senders, func(_ model.NodeID, s sender) bool { return now.Sub(s.askedAt) > recent/2 })
+	maps.DeleteFunc(b.offers, func(_ model.NodeID, o *offer) bool { return now.Sub(o.usedAt) > pathEpoch })
+	maps.DeleteFunc(b.paths, func(_ model.NodeID, p *path) bool { return now.Sub(p.probedAt) > pathEpoch })
+	for _, s := range [...]*signal{&b.sent.queue, &b.sent.waits, &b.received.queue, &b.received.waits} {
+		s.expire(now)
 	}
 }
 
-// isFull reports that the direction carries about as much as it can.
-func (d *direction) isFull(f Facts) bool {
-	isFilled := f.IsSaturated || d.rates[Background] > max(fillingPart*d.carried(), floorMin/usablePart)
-	return isFilled && d.onLink() > 1 && d.busy > busyPart
+// outgoing describes the flows of this broker.
+func (b *Budget) outgoing(now time.Time, took time.Duration, f Facts) work {
+	w := work{hasWriters: b.HasWriters(now), first: b.firstAllowance()}
+	isMoving := false
+	for _, flow := range b.scheduler.flows {
+		isMoving = isMoving || flow.Class == Move
+		w.batch = max(w.batch, flow.batch)
+	}
+	if f.IsSaturated {
+		b.saturatedAt = now
+	}
+	switch {
+	case now.Sub(b.saturatedAt) > saturationKept:
+		b.saturatedFor = 0
+	case f.IsSaturated && !isMoving:
+		b.saturatedFor += took
+	}
+	w.isRelief = isMoving && b.saturatedFor >= lasting
+	return w
 }
 
-func (d *direction) learn(now time.Time, took time.Duration, isFull bool) {
-	if isFull {
-		d.capacity.sight(now, d.carried())
+// incoming describes what other brokers send here. Without producers of its own, a broker has no usual wait by which to
+// begin. It need not, since the senders begin slowly.
+func (b *Budget) incoming(now time.Time) work {
+	w := work{hasWriters: b.HasWriters(now), first: b.firstAllowance(), isOpen: !b.HasWriters(now)}
+	for _, s := range b.senders {
+		w.hasWriters = w.hasWriters || s.demand.HasWriters
+		w.isRelief = w.isRelief || s.demand.IsRelief
+		w.batch = max(w.batch, s.demand.Batch)
 	}
-	d.capacity.tick(took, &d.meter, !isFull && d.queue < calmBelow/2)
+	return w
+}
+
+// firstAllowance is for a link or a disk of unknown speed: the least turn in each usual wait.
+func (b *Budget) firstAllowance() float64 {
+	return TurnMin / cmp.Or(b.sent.waits.quick(), b.received.waits.quick(), delayMin).Seconds()
+}
+
+// noteWaits takes the commits and syncs of a tick. They show the queues that a probe passes: those of disks and
+// processors, and of links with a shallow buffer or with a queue for each connection.
+func (b *Budget) noteWaits(now time.Time, f Facts) {
+	note := func(d *direction, wait, queues time.Duration) {
+		if wait == 0 {
+			return
+		}
+		// Work in either direction delays both kinds of wait. No wait is usual while producers are held back.
+		isQuiet := d.state == draining || b.sent.isQuiet() && b.received.isQuiet()
+		suitable := scale(d.waits.baseline, delayPart)
+		target := queues * max(b.sent.target(suitable), b.received.target(suitable))
+		d.waits.note(now, sample{delay: wait, target: target, isQuiet: isQuiet && !f.IsSaturated})
+	}
+	note(&b.sent, f.Commit, 2) // A commit waits at the leader and at a follower.
+	note(&b.received, f.Sync, 1)
+}
+
+// noteProbes takes the probes that have returned since the previous tick.
+func (b *Budget) noteProbes(now time.Time, f Facts) {
+	b.lateness += (f.Lateness - b.lateness) / baselineSamples
+	queues, areFresh := b.ownQueues(now)
+	if !areFresh || !b.hasNewProbes {
+		return
+	}
+	b.hasNewProbes = false
+	// On a narrow link, the bursts of clients alone make probes wait long. That shows in the usual commit.
+	commit := b.sent.waits.baseline
+	suitable := min(max(scale(commit, delayPart), probeWakes*b.lateness), delayMax)
+	if commit == 0 {
+		suitable = delayMax / 2 // It leads nothing, but the commits of others wait in its queue.
+	}
+	b.sent.noteProbe(now, queues.out, suitable)
+	b.received.noteProbe(now, queues.back, suitable)
 }
 
 // NeedsProbes reports that each tick needs new probes. Otherwise one a second is enough while there are writers.
 func (b *Budget) NeedsProbes() bool {
-	return b.HasBackground() || max(b.sent.queue, b.received.queue) > 1
+	return b.HasBackground() || max(b.sent.queue.pressure, b.received.queue.pressure) > 1
 }
 
 // HasBackground reports that the broker has carried more than the bytes of clients within the last second.
@@ -130,7 +185,7 @@ func (b *Budget) HasBackground() bool { return b.sent.hasBackground() || b.recei
 
 // Allowance is the bytes a second that background work may send, or 0 for any.
 func (b *Budget) Allowance(now time.Time) int64 {
-	if b.sent.limit == 0 || !b.HasWriters(now) {
+	if !b.HasWriters(now) {
 		return 0
 	}
 	return int64(b.sent.allowance())

@@ -96,7 +96,7 @@ func TestLightLoadDoesNotHoldWorkToATrickle(t *testing.T) {
 	c := w.startCopy(w.brokers[0], &w.clients, 1e12, 0)
 	for range 50 {
 		before := c.copied
-		w.run(tickInterval)
+		w.run(TickInterval)
 		w.sync = s.sync + seconds(0.3*(c.copied-before)/s.rate)
 	}
 	if part := c.copied / 5 / s.rate; part < 0.4 {
@@ -112,7 +112,7 @@ func TestWorkBesideFewWritesIsAtFullSpeedWithinASecond(t *testing.T) {
 		b := w.brokers[0]
 		c := w.startCopy(b, &w.clients, 1e12, 0)
 		if d := &b.budget.sent; wasCut { // by a burst of producers that has ended
-			d.limit, d.calm, d.heldAt = 3e6, 0, w.clock(b)
+			d.state, d.limit, d.heldAt = steady, 3e6, w.clock(b)
 		}
 		w.run(time.Second)
 		before := c.copied
@@ -133,7 +133,7 @@ func TestTrickleLeavesTheBudgetAsItWouldBeWithout(t *testing.T) {
 			if isBurst := tick/10 == 2; isBurst {
 				written, commit = 10_000, 50*time.Millisecond
 			}
-			now = now.Add(tickInterval)
+			now = now.Add(TickInterval)
 			b.Received(now, Client, written)
 			b.Sent(Client, written)
 			b.Sent(Background, trickle)
@@ -143,5 +143,18 @@ func TestTrickleLeavesTheBudgetAsItWouldBeWithout(t *testing.T) {
 	}
 	if got, want := allowanceBeside(100), allowanceBeside(0); got != want {
 		t.Errorf("it allows %d bytes a second, want %d", got, want)
+	}
+}
+
+func TestReplayRightAfterABulkLoadDoesNotWaitForItsProducers(t *testing.T) {
+	now := time.Unix(1, 0)
+	b := NewBudget(now, 0)
+	for range 20 {
+		now = now.Add(TickInterval)
+		b.Received(now, Client, 10<<20)
+		b.Tick(now, Facts{Commit: 50 * time.Millisecond})
+	}
+	if !b.HasWriters(now) || b.HasWriters(now.Add(TickInterval)) {
+		t.Errorf("the producers count for %v more", b.writersUntil.Sub(now))
 	}
 }

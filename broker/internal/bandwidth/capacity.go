@@ -6,27 +6,11 @@ import (
 	"time"
 )
 
-const (
-	// A stall looks like a queue. So a rate is believed only when sightingsMin in a row, sightingsApart from each other,
-	// differ from their mean by at most agreePart.
-	sightingsMin   = 3
-	sightingsApart = time.Second
-	sightingKept   = 10 * time.Second
-	agreePart      = 0.15
-	// refutedAfter is how long more than a learned capacity has to be carried, until that is unknown again.
-	refutedAfter = 3 * time.Second
-	// A learned capacity is reported for reportedFor after its latest sighting, so that a bad moment is not remembered.
-	// As the starting point of background work, which corrects it, it serves for learnedKept.
-	reportedFor, learnedKept = 45 * time.Second, 10 * time.Minute
-	// loadTicks is over how many ticks the load of clients is averaged: about five seconds.
-	loadTicks = 50
-)
-
 // capacity is the most that one direction carries, and the clients' part of that. Rates are in bytes a second.
 type capacity struct {
 	declared, learned float64 // 0: unknown
-	clients           float64 // the mean of recent
-	recent            [loadTicks]float64
+	clients           float64 // the mean of loads
+	loads             [loadTicks]float64
 	ticks             int
 
 	sighted     float64 // the mean of the latest sightings that agree
@@ -38,9 +22,23 @@ type capacity struct {
 
 func (c *capacity) known() float64 { return cmp.Or(c.declared, c.learned) }
 
+// isFull reports that the direction carries about as much as it can. Bursts queue on a link that is half idle too, but
+// on a full one most probes wait.
+func (d *direction) isFull(f Facts) bool {
+	isFilled := f.IsSaturated || !d.isQuiet() && !d.isAtFloor()
+	return isFilled && d.queue.pressure > calmBelow && d.queue.quartile > d.queue.baseline+delayMin
+}
+
+func (d *direction) learn(now time.Time, took time.Duration, isFull bool) {
+	if isFull {
+		d.capacity.sight(now, d.carried())
+	}
+	d.capacity.tick(took, &d.meter, !isFull && d.queue.pressure < calmBelow/2)
+}
+
 // sight notes a rate at which a queue stands.
 func (c *capacity) sight(now time.Time, rate float64) {
-	if now.Sub(c.sightedAt) < sightingsApart || rate < floorMin {
+	if now.Sub(c.sightedAt) < recent || rate < floorMin {
 		return
 	}
 	if math.Abs(rate-c.sighted) > agreePart*c.sighted || now.Sub(c.sightedAt) > sightingKept {
@@ -57,10 +55,10 @@ func (c *capacity) sight(now time.Time, rate float64) {
 
 // tick is told whether the link has next to no queue.
 func (c *capacity) tick(took time.Duration, m *meter, isEmpty bool) {
-	c.recent[c.ticks%loadTicks] = m.load()
+	c.loads[c.ticks%loadTicks] = m.load()
 	c.ticks++
 	var sum float64
-	for _, rate := range c.recent {
+	for _, rate := range c.loads {
 		sum += rate
 	}
 	c.clients = sum / float64(min(c.ticks, loadTicks))
@@ -72,7 +70,7 @@ func (c *capacity) tick(took time.Duration, m *meter, isEmpty bool) {
 		c.exceededFor = 0
 	}
 	c.learnedAge += took
-	if c.exceededFor >= refutedAfter || c.learnedAge > learnedKept {
+	if c.exceededFor >= lasting || c.learnedAge > learnedKept {
 		c.learned = 0
 	}
 }

@@ -1,8 +1,5 @@
 package bandwidth
 
-// freshMax bounds the bytes that a Chase saves up.
-const freshMax = 8 << 20
-
 // Chase counts what producers add to a partition while a replica or a reader catches up with it. So many bytes are
 // exempt from every bound, or a partition that is written faster than the bound allows would never be caught up with.
 type Chase struct{ seen, fresh int64 }
@@ -20,10 +17,6 @@ func (c *Chase) Advance(appended int64) int {
 
 // Fresh is how many bytes are exempt now.
 func (c *Chase) Fresh() int { return int(max(0, c.fresh)) }
-
-// Exempted is the part of a response that producers have added, where a turn allowed for so many bytes beside those.
-// The turn is used first. If it is less than a batch, it would otherwise never count, and never grow.
-func Exempted(bytes, turn, fresh int) int { return min(bytes-min(turn, bytes/2), fresh) }
 
 // Spend takes bytes off. They may be more than Fresh, since a batch is never cut.
 func (c *Chase) Spend(bytes int) { c.fresh -= int64(bytes) }

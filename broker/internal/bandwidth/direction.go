@@ -1,192 +1,218 @@
 package bandwidth
 
-import "time"
-
-const (
-	// usablePart of a capacity is the limit. The rest lets the queue of a burst drain.
-	usablePart = 0.9
-	// floorPart is what background work may always have, as a part of what clients have.
-	floorPart = 0.25
-	// Beside few clients the floor is provenPart of what the present work has shown to be harmless. That fades within
-	// provenFades, in case the link has narrowed.
-	provenPart  = 0.15
-	provenFades = 10 * time.Second
-	// floorMin, in bytes a second, is the floor beside very few writes. An operator can set no lower throttle.
-	floorMin = 64 << 10
-
-	// A probe has found its link busy from one part in busyFraction of the target on. busyTarget of them may.
-	busyFraction, busyTarget = 10, 0.85
-
-	// Clients are a light load below lightPart of what background work has had.
-	lightPart = 0.2
-	// Clients have had a burst if their mean rate is more than burstTimes their latest one. Less is noise.
-	burstTimes = 2
-
-	// A limit changes by steerPart a second, times the distance of the pressure from its target.
-	// It rises by calmSteers times as much on top, once the target has not been exceeded for boostReturns.
-	steerPart, calmSteers = 0.03, 3
-	// In a calm the allowance grows too, by a boost of so many times itself a second. Delays give little warning, so the
-	// boost is 1 only where the allowance is boostLoads times the clients' rate, which shows that their load is light.
-	boostMin, boostMax, boostLoads = 0.5, 10, 8
-	// After a pressure above the target, the boost takes so long to come back, and less beside a light load.
-	boostReturns = 8 * time.Second
-	// Delays count in full where background work has blamedPart of the bytes.
-	blamedPart, blameMin, blameMax = 0.35, 0.5, 1.25
-	// A standing queue cuts the limit. That shows in the delays only after cutShowsAfter, so no other cut follows sooner.
-	cutShowsAfter = 700 * time.Millisecond
-	// A single stall keeps the pressure above its target for up to stallMax.
-	stallMax = 700 * time.Millisecond
-	// A limit grows only if it has held something back within heldLately. After heldLongAgo it is dropped.
-	heldLately, heldLongAgo = time.Second, 5 * time.Second
+import (
+	"math"
+	"time"
 )
 
-// direction is what a broker sends, or what it receives.
+// state is what a direction does with its limit.
+//
+//	idle     -> probing   work begins, and no capacity is known
+//	idle     -> steady    work begins at a known capacity
+//	probing  -> steady    the pressure exceeds 1, or the medians show a queue
+//	steady   -> probing   the delays have been low for a lasting time, or a shorter one beside a light load
+//	either   -> draining  the pressure exceeds drainAbove, or 1 with the work at its floor
+//	draining -> steady    the delay has gone, or has stayed and become the baseline
+//	any      -> idle      the work or the producers have ended
+type state int
+
+const (
+	// idle has no background work to hold back. The signals learn their baselines.
+	idle state = iota
+	// probing grows the allowance exponentially, to find out what the link and the disk carry.
+	probing
+	// steady keeps the pressure near 1 by small changes of the limit.
+	steady
+	// draining gives background work only its floor. A delay that outlasts this has another cause.
+	draining
+)
+
+func (s state) String() string { return [...]string{"idle", "probing", "steady", "draining"}[s] }
+
+// direction controls what a broker sends, or what it receives. Rates are in bytes a second.
 type direction struct {
 	meter
 	capacity capacity
-	waits    waits
-	queue    pressure // on the link
-	busy     float64  // the part of the latest probes that found any queue
-	// pressedFor is how long the pressure has been above its target.
-	pressedFor time.Duration
+	// queue is the delay of probes. waits is that of commits for sending, and of syncs for receiving.
+	queue, waits signal
+	work         work // as of the latest tick
 
-	limit         float64 // bytes a second of all ranks; 0: none
-	calm          float64 // the part of boostReturns that has passed
-	proven        float64 // bytes a second
-	peak          float64 // the most that the present work has had, likewise
-	unslowed      float64 // the most that clients have had since background work last caused no queue, likewise
-	cutAt, heldAt time.Time
+	state state
+	since time.Time // when the state began
+	// limit bounds the bytes of all ranks. While idle, it is the limit with which the next work begins. While draining,
+	// it is the one that follows the drain. It is infinite only if work.isOpen was true when the work began.
+	limit float64
+	// pressure is the higher of the two signals', weighed by blame, and never negative.
+	pressure float64
+	// peak is the most that the present work has had, and at least its first allowance. Each drain halves it.
+	peak float64
+	// proven is the most that it has lately had with the pressure at most 1.
+	proven float64
+	// heldAt is when the limit last held work back. A limit that holds nothing back does not grow.
+	heldAt time.Time
 }
 
-// floor counts live writes for up to half of it, so that whoever catches up still gains.
+// work is what a direction needs to know of its background work, and of those who would feel it.
+type work struct {
+	hasWriters bool
+	// isRelief says that the work moves replicas off a cluster that was saturated before.
+	isRelief bool
+	// first is the allowance with which it begins if no capacity is known. isOpen lets it begin without any limit.
+	first  float64
+	isOpen bool
+	// batch is the bytes of its largest batch.
+	batch int
+}
+
+// step makes at most one transition, once in each tick.
+func (d *direction) step(now time.Time, took time.Duration) {
+	before := d.pressure
+	d.pressure = d.blame() * max(d.queue.pressure, d.waits.pressure, 0)
+	d.peak = max(d.peak, d.rates[Background])
+	d.proven *= max(0, 1-took.Seconds()/provenKept.Seconds())
+	if d.pressure <= 1 {
+		d.proven = max(d.proven, d.rates[Background])
+	}
+	hasWork := d.hasBackground() || now.Sub(d.heldAt) < recent
+	isHeld := now.Sub(d.heldAt) <= 2*took // A follower hears of it with the next probe.
+
+	switch {
+	case !d.work.hasWriters || !hasWork:
+		d.becomeIdle(now)
+	case d.state == idle && d.capacity.known() > 0:
+		d.become(now, steady)
+	case d.state == idle:
+		d.become(now, probing)
+	case d.state == draining:
+		// Work that would stay at its floor anyway loses nothing by a longer drain, which lets the baselines rise.
+		if d.pressure < calmBelow || d.pressure < 1 && !d.isAtFloor() {
+			d.become(now, steady)
+		}
+	case d.pressure > drainAbove:
+		d.cut()
+		d.become(now, draining)
+	case d.state == probing && (d.pressure > 1 || d.hasStandingQueue()):
+		d.limit = min(d.limit, max(d.carried(), d.reserved()+d.lightness()*d.peak))
+		d.become(now, steady)
+	case d.state == probing && isHeld:
+		d.grow(took)
+	case d.state == steady && d.pressure > 1 && d.isAtFloor():
+		d.become(now, draining)
+	case d.state == steady && d.hasRoom(now):
+		d.become(now, probing)
+	case d.state == steady && (isHeld || d.pressure > 1):
+		change := steerPart*(1-d.pressure)*took.Seconds() - dampPart*(d.pressure-before)
+		d.limit = (d.reserved() + d.allowance()) * (1 + change)
+	}
+}
+
+func (d *direction) become(now time.Time, s state) {
+	d.state = s
+	d.since = now
+}
+
+func (d *direction) becomeIdle(now time.Time) {
+	d.become(now, idle)
+	d.peak = d.work.first
+	d.proven = 0
+	switch known := d.capacity.known(); {
+	case known > 0:
+		d.limit = usablePart * known
+	case d.work.isOpen:
+		d.limit = math.Inf(1)
+	default:
+		d.limit = d.reserved() + max(d.work.first, d.floor())
+	}
+}
+
+// grow is the faster the lighter the load of clients is, up to doubling in a tick. It slows as the pressure rises.
+func (d *direction) grow(took time.Duration) {
+	perSecond := max(d.peak/max(lightTimes*d.rates[Client], 1), growthMin)
+	growth := min(perSecond*took.Seconds(), 1) * max(0, 1-d.pressure/calmBelow)
+	d.limit = d.reserved() + d.allowance()*(1+growth)
+}
+
+// cut sets the limit below what was carried when the queue built. A stall looks like a queue, and may come before the
+// work has carried much. Beside a light load, the cut therefore leaves up to half of the peak.
+func (d *direction) cut() {
+	d.limit = max(usablePart*min(d.limit, d.carried()), d.reserved()+d.lightness()*d.peak/2)
+	d.peak /= 2
+}
+
+// hasStandingQueue goes by the medians, since jitter and stalls raise the pressure now and then.
+func (d *direction) hasStandingQueue() bool {
+	return max(d.queue.standing, d.waits.standing) >= calmBelow/2
+}
+
+// hasRoom reports that the steady limit is far below what could be carried.
+func (d *direction) hasRoom(now time.Time) bool {
+	isCalm := d.pressure < calmBelow && !d.hasStandingQueue()
+	return isCalm && now.Sub(d.since) >= scale(lasting, 1-d.lightness())
+}
+
+// reserved is what never waits. Clients that a queue has slowed keep their mean rate, or background work would take
+// what its own queue has cost them, and slow them further.
+func (d *direction) reserved() float64 {
+	return max(d.load(), min(d.capacity.clients, burstTimes*d.load())) + d.rates[Exempt]
+}
+
+// floor is the allowance that no delay takes away. Relief gets as much as the clients. Live writes count for up to half
+// of the floor, so that whoever catches up still gains.
 func (d *direction) floor() float64 {
 	whole := max(floorPart*d.load(), provenPart*d.proven)
+	if d.work.isRelief {
+		whole = max(whole, d.load())
+	}
 	return max(whole-d.rates[Exempt], whole/2, floorMin)
 }
 
-// reserved is what never waits. Clients that a queue has slowed keep what they had, or background work would take
-// that too, and slow them further.
-func (d *direction) reserved() float64 {
-	return max(d.load(), d.capacity.clients) + d.rates[Exempt]
+func (d *direction) isAtFloor() bool { return d.limit-d.reserved() <= d.floor() }
+
+// allowance is the rate of background work. It is infinite if the limit is.
+func (d *direction) allowance() float64 {
+	if d.state == draining {
+		return d.floor()
+	}
+	limit := d.limit
+	if declared := d.capacity.declared; declared > 0 {
+		limit = min(limit, usablePart*declared)
+	}
+	return max(limit-d.reserved(), d.floor())
 }
 
-// idle is what stays reserved for a burst of clients that had ended before there was any queue.
-func (d *direction) idle() float64 { return max(0, d.capacity.clients-burstTimes*d.unslowed) }
-
-// allowance is the bytes a second for background work, if there is a limit.
-func (d *direction) allowance() float64 { return max(d.limit-d.reserved(), d.floor()) }
-
-// slack is the delay that a light load has to bear. Otherwise a few writes would hold a copy to a trickle, to save
-// themselves milliseconds on a disk or a processor. Uploads do not count: one chunk may have the writes of minutes.
-func (d *direction) slack() time.Duration {
-	lightness := 1 - max(d.rates[Client], 1)/max(lightPart*d.peak, 1)
-	return time.Duration(max(lightness, 0) * float64(queueMax))
-}
-
-// isBlameless reports that background work is at its floor, on a link with room.
-func (d *direction) isBlameless() bool {
-	return d.limit > 0 && d.limit-d.reserved() <= d.floor() && d.busy < busyTarget/2
-}
-
-func (d *direction) noteQueue(delay, target, noise time.Duration) {
-	delay = max(0, delay-d.slack()/2)
-	d.queue.note(delay, target+d.slack()/2)
-	d.busy -= usualWeight * d.busy
-	if delay > max(target/busyFraction, noise/2) {
-		d.busy += usualWeight
-	}
-}
-
-// onLink also counts how often probes wait. A shallow buffer drops packets before its queue reaches the target.
-func (d *direction) onLink() pressure {
-	often := pressure(d.busy / busyTarget)
-	return max(d.queue, often*often*often)
-}
-
-// adjust moves the limit, once in each tick. first is the allowance with which new work begins, or 0 for any.
-func (d *direction) adjust(now time.Time, took time.Duration, first float64) {
-	p := max(d.onLink(), d.waits.pressure) * d.blame()
-	d.peak = max(d.peak, d.rates[Background])
-	d.proven *= max(0, 1-float64(took)/float64(provenFades))
-	if p <= 1 {
-		d.proven = max(d.proven, d.rates[Background])
-	}
-	d.unslowed = max(d.unslowed, d.load())
-	if p < calmBelow || !d.hasBackground() {
-		d.unslowed = d.load()
-	}
-	d.pressedFor += took
-	if p <= 1 {
-		d.pressedFor = 0
-	}
-	switch {
-	case p > 1 && d.hasBackground() && !d.mayBeStall():
-		d.lower(now, took, p)
-	case now.Sub(d.heldAt) < heldLately && d.limit > 0:
-		d.raise(now, took, p)
-	case now.Sub(d.heldAt) > heldLongAgo && !d.hasBackground():
-		d.rest(first)
-	}
-	if most := usablePart * d.capacity.declared; most > 0 {
-		d.limit = min(d.limit, most)
-	}
-}
-
-// blame weighs delays by the part that background work has here. Brokers feel each other's queues, and the most
-// sensitive one would otherwise give way to all others.
-func (d *direction) blame() pressure {
+// blame weighs a pressure by the part of the bytes that background work has here. Only the steady state is blamed for
+// more than it has seen, or noise would end each probing early.
+func (d *direction) blame() float64 {
 	part := 1 - d.load()/max(d.carried(), 1)
-	return pressure(min(max(part/blamedPart, blameMin), blameMax))
-}
-
-// least is the limit at which the floor binds.
-func (d *direction) least() float64 { return d.capacity.clients + d.rates[Exempt] + d.floor() }
-
-// mayBeStall reports a pressure that says nothing yet. Work that has hardly begun has carried next to nothing, and would
-// need many seconds to grow from there. Beside a light load, it is therefore not cut for a short one.
-func (d *direction) mayBeStall() bool {
-	first := d.waits.firstAllowance()
-	isNew, isLight := d.rates[Background] < first, first > boostLoads*d.rates[Client]
-	return isNew && isLight && d.pressedFor <= stallMax
-}
-
-func (d *direction) lower(now time.Time, took time.Duration, p pressure) {
-	// What is idle is not cut. Background work would pay for that, and fall to its floor after each burst of clients.
-	inUse := d.limit - d.idle()
-	// A limit far above what is carried would take long to have any effect.
-	if binding := d.carried() / usablePart; d.limit == 0 || usablePart*inUse > binding {
-		inUse = binding
+	most := 1.0
+	if d.state == steady {
+		most += blameSpread
 	}
-	inUse *= 1 - steerPart*float64(p-1)*took.Seconds()
-	if p > standsAbove && now.Sub(d.cutAt) >= cutShowsAfter {
-		inUse *= usablePart
-		d.cutAt = now
-	}
-	d.limit = max(inUse+d.idle(), usablePart*d.least())
-	d.calm = 0
-	d.heldAt = now
+	return min(max(part/fairPart, 1-blameSpread), most)
 }
 
-func (d *direction) raise(now time.Time, took time.Duration, p pressure) {
-	lightness := max(d.allowance()/max(boostLoads*d.rates[Client], 1), boostMin)
-	d.calm = min(1, d.calm+max(lightness, 1)*float64(took)/float64(boostReturns))
-	// A limit that no longer binds must not run far ahead of what is carried.
-	binding := 1 - float64(now.Sub(d.heldAt))/float64(heldLately)
-	most := max(boostMax*binding*binding, boostMin)
-	boost := min(lightness*d.calm*d.calm, most) * float64(max(0, 1-p/calmBelow))
-	d.limit = max(d.limit, d.least())
-	steer := steerPart * (1 + calmSteers*d.calm)
-	d.limit += (steer*float64(max(0, 1-p))*d.limit + boost*d.allowance()) * took.Seconds()
+// lightness is 0 until background work has had lightTimes as much as the clients, and nears 1 as they get fewer.
+// Uploads do not count: no client waits for them.
+func (d *direction) lightness() float64 { return max(0, 1-lightTimes*d.rates[Client]/max(d.peak, 1)) }
+
+// target is the delay that background work may add in this direction, given the one that would suit the clients.
+//
+// A batch is never cut, so a lower rate would not spare them its time on the link, of which they meet half on average.
+// A light load has to bear more, or it would hold a copy to a trickle to save itself milliseconds.
+func (d *direction) target(suitable time.Duration) time.Duration {
+	batch := seconds(float64(d.work.batch) / max(d.carried(), floorMin))
+	return max(suitable, batch/2, delayMin) + scale(delayMax, d.lightness())
 }
 
-// rest sets the limit with which the next work begins.
-func (d *direction) rest(first float64) {
-	d.limit = usablePart * d.capacity.known()
-	d.proven = 0
-	d.peak = d.rates[Background]
-	d.calm = 0
-	if d.limit == 0 && first > 0 {
-		d.limit = d.reserved() + max(first, d.floor(), d.rates[Background])
-		d.calm = 1
-	}
+func (d *direction) isQuiet() bool { return d.state == idle || d.state == draining }
+
+// noteProbe takes the delay of a probe. If few bytes never wait, the link is nearly empty while background work is
+// quiet. So even a standing queue is then somebody else's.
+func (d *direction) noteProbe(now time.Time, delay, suitable time.Duration) {
+	isLoaded := lightTimes*d.reserved() >= d.peak
+	d.queue.note(now, sample{delay: delay, target: d.target(suitable), isQuiet: d.isQuiet(), isQueue: isLoaded})
 }
+
+func seconds(s float64) time.Duration { return time.Duration(s * float64(time.Second)) }
+
+func scale(d time.Duration, factor float64) time.Duration { return time.Duration(factor * float64(d)) }

@@ -13,7 +13,11 @@ import (
 
 var firstSeed = flag.Uint64("first", 1001, "the seed of the first drawn cluster")
 
-var works = []string{"join", "removal", "return", "replay"}
+var works = []string{"join", "removal", "return", "replay", "tiering"}
+
+var classOf = map[string]Class{
+	"join": Move, "removal": Move, "return": Restore, "replay": Replay, "tiering": Tiering,
+}
 
 const warmUp = 10 * time.Second
 
@@ -24,16 +28,50 @@ type shape struct {
 	rate, load        float64
 	delay, sync       time.Duration
 	isUnequal, isDisk bool
+
+	jitter time.Duration
+	// isMixed gives each backlog batches of its own size, from a sixteenth to four times those of the producers.
+	isMixed bool
+	// pause is how long a live consumer of the first broker has paused when the work begins.
+	pause time.Duration
+	// change multiplies the speed of the first broker's links during the work, unless it is 0.
+	change float64
+	// window is that of admission, or 0.
+	window int
 }
 
-func drawShape(r *rand.Rand) shape {
-	between := func(least, most float64) float64 { return least * math.Pow(most/least, r.Float64()) }
+// between draws a number whose logarithm is uniform.
+func between(r *rand.Rand, least, most float64) float64 {
+	return least * math.Pow(most/least, r.Float64())
+}
+
+// drawSteadyShape has steady links and equal batches, and no uploads.
+func drawSteadyShape(r *rand.Rand) shape {
 	s := shape{
-		work: works[r.IntN(len(works))], brokers: 3 + r.IntN(4),
-		rate: math.Round(between(1e6, 1e9)), load: 0.6, isUnequal: r.IntN(3) == 0, isDisk: r.IntN(4) == 0,
-		delay: seconds(between(50e-6, 10e-3)), sync: seconds(between(200e-6, 10e-3)),
+		work: works[r.IntN(len(works)-1)], brokers: 3 + r.IntN(4),
+		rate: math.Round(between(r, 1e6, 1e9)), load: 0.6, isUnequal: r.IntN(3) == 0, isDisk: r.IntN(4) == 0,
+		delay: seconds(between(r, 50e-6, 10e-3)), sync: seconds(between(r, 200e-6, 10e-3)),
 	}
-	s.batch = int(min(s.rate/between(100, 300), 2e6))
+	s.batch = int(min(s.rate/between(r, 100, 300), 2e6))
+	return s
+}
+
+// drawShape adds what real clusters have: uploads, jitter, mixed batches, consumers that pause, and links that change.
+func drawShape(r *rand.Rand) shape {
+	s := drawSteadyShape(r)
+	if r.IntN(len(works)) == 0 {
+		s.work = "tiering"
+	}
+	s.isMixed = r.IntN(3) == 0
+	if r.IntN(3) == 0 {
+		s.jitter = seconds(between(r, 2e-3, 20e-3))
+	}
+	if r.IntN(3) == 0 {
+		s.pause = seconds(between(r, 2, 10))
+	}
+	if r.IntN(3) == 0 {
+		s.change = between(r, 0.85, 1.5)
+	}
 	return s
 }
 
@@ -50,7 +88,8 @@ func (s shape) addBroker(w *world) *broker {
 
 func (s shape) warm(r *rand.Rand) *world {
 	w := newWorld(r)
-	w.delay, w.sync, w.batch = s.delay, s.sync, s.batch
+	w.delay, w.jitter, w.sync, w.batch = s.delay, s.jitter, s.sync, s.batch
+	w.window = s.window
 	for range s.brokers {
 		s.addBroker(w)
 	}
@@ -72,18 +111,39 @@ func (s shape) begin(w *world) (all []*backlog) {
 		sources, targets = sources[:s.brokers/2], sources[s.brokers/2:]
 	case "return":
 		sources, targets = sources[1:], sources[:1]
+	case "tiering":
+		targets = targets[:1]
 	}
 	each := 0.4 * s.rate / float64(len(targets))
 	switch {
 	case s.work == "return":
 		each /= float64(len(sources))
-	case s.isDisk && s.work == "replay": // It uses only the links.
+	case s.isDisk && targets[0] == &w.clients: // It uses only the links.
 		each *= 6
 	}
 	for _, from := range sources {
 		for _, to := range targets {
-			all = append(all, w.startCopy(from, to, 25*each, each/6))
+			c := &backlog{from: from, to: to, batch: s.batch, lacking: 25 * each, live: each / 6}
+			c.flow.Class = classOf[s.work]
+			switch {
+			case c.flow.Class == Tiering:
+				c.batch = 0
+			case s.isMixed:
+				c.batch = int(float64(s.batch) * math.Pow(2, 6*w.random.Float64()-4))
+			}
+			all = append(all, w.start(c))
 		}
+	}
+	first := w.brokers[0]
+	if s.pause > 0 {
+		live := s.load * s.rate / 12
+		all = append(all, w.startCopy(first, &w.clients, live*s.pause.Seconds(), live))
+	}
+	if s.change > 0 {
+		w.at(w.now+seconds(5+10*w.random.Float64()), func() {
+			first.out.setRate(w.now, s.change*first.out.rate)
+			first.in.setRate(w.now, s.change*first.in.rate)
+		})
 	}
 	return all
 }
@@ -115,7 +175,7 @@ func (s shape) measure(w *world) outcome {
 	work := s.begin(w)
 	o := outcome{rate: 1}
 	for !o.hasEnded && w.now < 10*time.Minute {
-		w.run(tickInterval)
+		w.run(TickInterval)
 		o.hasEnded = !slices.ContainsFunc(work, func(c *backlog) bool { return c.lacking > 0 })
 	}
 	o.latency = p99(w.acks[before:]) / p99(w.acks[:before])
@@ -126,17 +186,17 @@ func (s shape) measure(w *world) outcome {
 	for _, bytes := range acked[:len(acked)-1] {
 		o.rate = min(o.rate, bytes/warmUp.Seconds()/(s.load*s.rate/3*float64(s.brokers)))
 	}
-	o.slowness = (w.now - began).Seconds() / w.leastTime(work, used)
+	o.slowness = (w.now - began).Seconds() / w.leastTime(work, used, began)
 	return o
 }
 
 // leastTime is the bytes over the spare bandwidth of the tightest resource, in seconds.
-func (w *world) leastTime(work []*backlog, used map[*resource]float64) (least float64) {
+func (w *world) leastTime(work []*backlog, used map[*resource]float64, began time.Duration) (least float64) {
 	needs := map[*resource]float64{}
 	for _, c := range work {
 		for _, r := range []*resource{&c.from.out, &c.to.in, &c.to.disk} {
 			if r.rate > 0 {
-				needs[r] += c.copied / (r.rate - used[r])
+				needs[r] += c.copied / (r.meanRate(began, w.now) - used[r])
 				least = max(least, needs[r])
 			}
 		}

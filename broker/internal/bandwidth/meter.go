@@ -1,6 +1,9 @@
 package bandwidth
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // Rank says whether bytes may be held back, and whether they are the load of clients.
 type Rank int
@@ -12,7 +15,7 @@ const (
 	// Upload bytes are what producers have added, on their way to the remote store. They are the clients' load too, but
 	// no client waits for them.
 	Upload
-	// Exempt bytes are no lasting load, but must not wait: the live writes of a replica that catches up, a replica that
+	// Exempt bytes are no lasting load, but must not wait: the live writes of whoever catches up, a replica that
 	// min ISR needs, and copies under an operator's own throttle.
 	Exempt
 	// Background bytes get what the others leave.
@@ -20,13 +23,10 @@ const (
 	ranks
 )
 
-// meterTicks is over how many ticks rates are measured: about a second.
-const meterTicks = 10
-
 // meter measures the bytes a second of each rank.
 type meter struct {
 	open   meterTick
-	closed [meterTicks]meterTick
+	closed [recent / TickInterval]meterTick
 	next   int
 	rates  [ranks]float64
 	total  Total // of the closed ticks
@@ -41,7 +41,7 @@ func (m *meter) tick(took time.Duration) {
 	m.total = m.sum()
 	m.open.took = took
 	m.closed[m.next] = m.open
-	m.next = (m.next + 1) % meterTicks
+	m.next = (m.next + 1) % len(m.closed)
 	m.open = meterTick{}
 	for rank := range ranks {
 		var bytes, seconds float64
@@ -51,6 +51,10 @@ func (m *meter) tick(took time.Duration) {
 		}
 		m.rates[rank] = bytes / seconds
 	}
+}
+
+func (m *meter) hasClientsInEachTick() bool {
+	return !slices.ContainsFunc(m.closed[:], func(t meterTick) bool { return t.bytes[Client] == 0 })
 }
 
 // load is what clients cause.

@@ -1,8 +1,9 @@
 package bandwidth
 
 import (
-	"container/heap"
+	"cmp"
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"github.com/ister-mq/ister/broker/internal/model"
@@ -11,23 +12,23 @@ import (
 // The model is a cluster in virtual time. Each link and each disk is one queue. Followers fetch in rounds, as in
 // the data plane, and producers never slow down, so all harm shows as latency.
 
-const tickInterval = 100 * time.Millisecond
-
 type event struct {
 	at time.Duration
 	do func()
 }
 
+// events are sorted, the latest first.
 type events []event
 
-func (e events) Len() int           { return len(e) }
-func (e events) Less(i, j int) bool { return e[i].at < e[j].at }
-func (e events) Swap(i, j int)      { e[i], e[j] = e[j], e[i] }
-func (e *events) Push(x any)        { *e = append(*e, x.(event)) }
-func (e *events) Pop() any {
-	last := (*e)[len(*e)-1]
+func (e *events) push(added event) {
+	at, _ := slices.BinarySearchFunc(*e, added.at, func(x event, at time.Duration) int { return cmp.Compare(at, x.at) })
+	*e = slices.Insert(*e, at, added)
+}
+
+func (e *events) pop() event {
+	next := (*e)[len(*e)-1]
 	*e = (*e)[:len(*e)-1]
-	return last
+	return next
 }
 
 // resource is a link in one direction, or a disk.
@@ -35,16 +36,34 @@ type resource struct {
 	rate      float64
 	busyUntil time.Duration
 	bytes     float64
+	// buffer bounds the queue that a probe meets, if it is not 0. The rest waits in the senders' sockets.
+	buffer time.Duration
+	// The rate was earlier until changedAt.
+	earlier   float64
+	changedAt time.Duration
+}
+
+func (r *resource) setRate(now time.Duration, rate float64) {
+	r.earlier = r.rate
+	r.changedAt = now
+	r.rate = rate
+}
+
+func (r *resource) meanRate(from, until time.Duration) float64 {
+	part := float64(max(0, r.changedAt-from)) / float64(until-from)
+	return part*r.earlier + (1-part)*r.rate
 }
 
 func (r *resource) take(now time.Duration, bytes int) (from, until time.Duration) {
 	from = max(now, r.busyUntil)
+	if bytes == 0 && r.buffer > 0 {
+		from = min(from, now+r.buffer)
+		return from, from
+	}
 	r.busyUntil = from + seconds(float64(bytes)/r.rate)
 	r.bytes += float64(bytes)
 	return from, r.busyUntil
 }
-
-func seconds(s float64) time.Duration { return time.Duration(s * float64(time.Second)) }
 
 type broker struct {
 	id             model.NodeID
@@ -54,6 +73,9 @@ type broker struct {
 	commits, syncs []time.Duration
 	isProbing      map[*broker]bool
 	copies         []*backlog
+	// uncommitted is the bytes of its producers that are under way. refusedAt is when some last found no room.
+	uncommitted int
+	refusedAt   time.Duration
 }
 
 type ack struct {
@@ -66,6 +88,8 @@ type world struct {
 	now         time.Duration
 	events      events
 	delay, sync time.Duration
+	jitter      time.Duration // each message takes up to so much longer
+	window      int           // admission bounds each leader's uncommitted bytes by it, if it is not 0
 	batch       int
 	brokers     []*broker
 	clients     broker
@@ -80,11 +104,11 @@ func newWorld(random *rand.Rand) *world {
 
 func (w *world) clock(b *broker) time.Time { return time.Unix(1e9, 0).Add(w.now + b.skew) }
 
-func (w *world) at(when time.Duration, do func()) { heap.Push(&w.events, event{when, do}) }
+func (w *world) at(when time.Duration, do func()) { w.events.push(event{when, do}) }
 
 func (w *world) run(span time.Duration) {
 	for end := w.now + span; w.now < end; {
-		e := heap.Pop(&w.events).(event)
+		e := w.events.pop()
 		w.now = e.at
 		e.do()
 	}
@@ -92,9 +116,10 @@ func (w *world) run(span time.Duration) {
 
 func (w *world) send(from, to *broker, bytes int, arrived func()) {
 	began, left := from.out.take(w.now, bytes)
-	w.at(began+w.delay, func() {
+	delay := w.delay + time.Duration(w.random.Float64()*float64(w.jitter))
+	w.at(began+delay, func() {
 		_, received := to.in.take(w.now, bytes)
-		w.at(max(received, left+w.delay), arrived)
+		w.at(max(received, left+delay), arrived)
 	})
 }
 
@@ -112,7 +137,7 @@ func mean(waits []time.Duration) (sum time.Duration) {
 
 func (w *world) addBroker(link, disk float64) *broker {
 	b := &broker{
-		id: model.NodeID(len(w.brokers)), skew: seconds(w.random.NormFloat64()), isProbing: map[*broker]bool{},
+		id: model.NodeID(1 + len(w.brokers)), skew: seconds(w.random.NormFloat64()), isProbing: map[*broker]bool{},
 		out: resource{rate: link}, in: resource{rate: link}, disk: resource{rate: disk},
 	}
 	b.budget = NewBudget(w.clock(b), 0)
@@ -122,39 +147,43 @@ func (w *world) addBroker(link, disk float64) *broker {
 }
 
 func (w *world) tick(b *broker, number int) {
-	w.at(w.now+tickInterval, func() { w.tick(b, number+1) })
-	b.budget.Tick(w.clock(b), Facts{Commit: mean(b.commits), Sync: mean(b.syncs)})
+	w.at(w.now+TickInterval, func() { w.tick(b, number+1) })
+	isSaturated := b.refusedAt > 0 && w.now-b.refusedAt < time.Second
+	isSaturated = isSaturated && number%80 < 50 // Admission reports it with gaps.
+	b.budget.Tick(w.clock(b), Facts{Commit: mean(b.commits), Sync: mean(b.syncs), IsSaturated: isSaturated})
 	b.commits, b.syncs = b.commits[:0], b.syncs[:0]
 	for _, c := range b.copies {
 		if c.lacking > 0 {
-			w.probe(b, c.to, c)
+			w.probe(b, c.to, true)
 		}
 	}
 	if b.budget.NeedsProbes() || number%10 == 0 {
 		for i := range min(3, len(w.brokers)-1) {
-			w.probe(b, w.brokers[(int(b.id)+1+i)%len(w.brokers)], nil)
+			w.probe(b, w.brokers[(int(b.id)+i)%len(w.brokers)], false)
 		}
 	}
 }
 
-// probe also asks for an offer, unless c is nil.
-func (w *world) probe(from, to *broker, c *backlog) {
+func (w *world) probe(from, to *broker, asksForOffer bool) {
 	if from.isProbing[to] {
 		return
 	}
 	from.isProbing[to] = true
 	sent := w.clock(from)
+	var demand Demand
+	if asksForOffer {
+		demand = from.budget.Demand(sent, to.id)
+	}
 	w.send(from, to, 0, func() {
 		echo, offer := to.budget.Echo(w.clock(to)), int64(0)
-		if c != nil {
-			offer = to.budget.Offer(w.clock(to), from.id, c.demand)
-			c.demand = Demand{}
+		if asksForOffer {
+			offer = to.budget.Offer(w.clock(to), from.id, demand)
 		}
 		w.send(to, from, 0, func() {
 			from.isProbing[to] = false
 			from.budget.Probed(w.clock(from), to.id, sent, echo)
-			if c != nil {
-				c.offer = float64(offer)
+			if asksForOffer {
+				from.budget.Offered(to.id, offer)
 			}
 		})
 	})
@@ -194,6 +223,11 @@ func (w *world) replicate(f *follower) {
 // produce writes at a rate for ever, with one consumer at the end.
 func (w *world) produce(leader *broker, rate float64, followers ...*follower) {
 	w.at(w.now+seconds((0.5+w.random.Float64())*float64(w.batch)/rate), func() { w.produce(leader, rate, followers...) })
+	if w.window > 0 && leader.uncommitted >= w.window {
+		leader.refusedAt = w.now
+		return
+	}
+	leader.uncommitted += w.batch
 	began := w.now
 	w.send(&w.clients, leader, w.batch, func() {
 		appended, lacking := w.now, 1+len(followers)
@@ -202,6 +236,7 @@ func (w *world) produce(leader *broker, rate float64, followers ...*follower) {
 			if lacking > 0 {
 				return
 			}
+			leader.uncommitted -= w.batch
 			leader.commits = append(leader.commits, w.now-appended)
 			w.send(leader, &w.clients, 0, func() { w.acks = append(w.acks, ack{w.now, w.now - began, w.batch}) })
 			leader.budget.Sent(Client, w.batch)
@@ -216,78 +251,103 @@ func (w *world) produce(leader *broker, rate float64, followers ...*follower) {
 	})
 }
 
-// backlog is what a replica or a consumer catches up with, while producers add live bytes a second.
+// backlog is what a replica, a consumer or the remote store catches up with, while producers add live bytes a second.
 type backlog struct {
 	from, to      *broker
-	batch         int
-	lacking, live float64
-	copied        float64
 	flow          Flow
-	sentAt        time.Duration
+	batch         int // 0: it sends any amount, and waits for no response
+	lacking, live float64
 
-	demand        Demand
-	offer, tokens float64
-	askedAt       time.Duration
+	chase   Chase
+	began   time.Duration
+	copied  float64
+	gotAt   time.Duration
+	longest time.Duration // between two responses
 }
 
 func (w *world) startCopy(from, to *broker, bytes, live float64) *backlog {
-	c := &backlog{from: from, to: to, batch: w.batch, lacking: bytes, live: live, sentAt: w.now}
+	c := &backlog{from: from, to: to, batch: w.batch, lacking: bytes, live: live}
 	if to != &w.clients {
-		from.copies = append(from.copies, c)
+		c.flow.Class = Move
 	}
-	w.copyOn(c)
+	return w.start(c)
+}
+
+func (w *world) start(c *backlog) *backlog {
+	c.began = w.now
+	c.gotAt = w.now
+	if c.to != &w.clients {
+		c.flow.To = c.to.id
+		c.from.copies = append(c.from.copies, c)
+	}
+	w.at(w.now, func() { w.copyOn(c) })
 	return c
 }
 
-func (w *world) turn(c *backlog) (bytes int, wait time.Duration) {
-	const responseMax = 8 << 20
-	if w.isUnpaced {
-		return responseMax, 0
-	}
-	bytes, wait = c.from.budget.Turn(w.clock(c.from), &c.flow)
-	bytes = min(bytes, responseMax)
-	c.tokens = min(c.tokens+c.offer*(w.now-c.askedAt).Seconds(), c.offer/4)
-	c.askedAt = w.now
-	if c.offer == 0 {
-		c.tokens = 0
-	}
-	if c.offer == 0 || int(c.tokens) >= bytes || bytes == 0 {
-		return bytes, wait
-	}
-	c.demand.IsHeld = true
-	if c.tokens <= 0 {
-		return 0, min(seconds(-c.tokens/c.offer)+time.Millisecond, tickInterval)
-	}
-	return max(int(c.tokens), TurnMin), 0
-}
-
+// copyOn follows the data plane: a replica gets its live writes beside the offer, so it asks for no turn for them.
 func (w *world) copyOn(c *backlog) {
+	const responseMax, liveMin = 8 << 20, 64 << 10
 	if c.lacking <= 0 {
 		return
 	}
-	old, wait := w.turn(c)
-	if old == 0 {
+	budget, now, isReplica := c.from.budget, w.clock(c.from), c.to != &w.clients
+	c.lacking += float64(c.chase.Advance(int64(c.live * (w.now - c.began).Seconds())))
+	fresh := c.chase.Fresh()
+	bytes, wait := responseMax, time.Duration(0)
+	switch {
+	case w.isUnpaced:
+	case !isReplica:
+		bytes, wait = budget.Turn(now, &c.flow, fresh)
+	default:
+		bytes, wait = budget.Turn(now, &c.flow, 0)
+	}
+	hasTurn := bytes > 0
+	if isReplica && (hasTurn || fresh >= liveMin) {
+		bytes += fresh
+	}
+	if bytes == 0 {
 		w.at(w.now+wait, func() { w.copyOn(c) })
 		return
 	}
-	old = max(1, old/c.batch) * c.batch
-	live := int(c.live * (w.now - c.sentAt).Seconds())
-	c.sentAt = w.now
-	c.tokens -= float64(old)
-	c.demand.Exempt += live
-	c.from.budget.Took(w.clock(c.from), &c.flow, old)
-	c.from.budget.Sent(Exempt, live)
+	bytes = min(bytes, responseMax)
+	if c.batch > 0 {
+		bytes = max(1, bytes/c.batch) * c.batch
+	}
+	live := bytes
+	if hasTurn {
+		live = min(bytes, fresh)
+		budget.Took(now, &c.flow, bytes-live, c.batch)
+	}
+	c.chase.Spend(live)
+	w.deliver(c, bytes, live)
+}
+
+func (w *world) deliver(c *backlog, bytes, live int) {
+	got := func() {
+		c.lacking -= float64(bytes)
+		c.copied += float64(bytes)
+		c.longest = max(c.longest, w.now-c.gotAt)
+		c.gotAt = w.now
+	}
 	again := func() {
-		c.lacking -= float64(old)
-		c.copied += float64(old + live)
+		got()
 		w.send(c.to, c.from, 0, func() { w.copyOn(c) })
 	}
-	w.send(c.from, c.to, old+live, func() {
-		if c.to == &w.clients {
-			again()
-			return
-		}
-		c.to.budget.Received(w.clock(c.to), Background, old+live)
-		w.store(c.to, old+live, again)
-	})
+	switch {
+	case c.flow.Class == Tiering: // The socket takes a piece at once, unless its buffer is full.
+		const socketBytes = 4 << 20
+		c.from.budget.Sent(Upload, live)
+		_, left := c.from.out.take(w.now, bytes)
+		got()
+		w.at(max(w.now+delayMin, left-seconds(socketBytes/c.from.out.rate)), func() { w.copyOn(c) })
+	case c.to == &w.clients:
+		c.from.budget.Sent(Exempt, live)
+		w.send(c.from, c.to, bytes, again)
+	default:
+		c.from.budget.SentTo(c.to.id, live)
+		w.send(c.from, c.to, bytes, func() {
+			c.to.budget.Received(w.clock(c.to), Background, bytes)
+			w.store(c.to, bytes, again)
+		})
+	}
 }

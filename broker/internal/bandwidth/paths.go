@@ -6,20 +6,6 @@ import (
 	"github.com/ister-mq/ister/broker/internal/model"
 )
 
-const (
-	// queueMin and queueMax bound the target for the queue of a link.
-	queueMin, queueMax = 2 * time.Millisecond, 50 * time.Millisecond
-	// A probe waits so often for a processor, each time about as long as a timer does.
-	probeWakes = 4
-	// The delay without a queue is the least of two epochs, so that it follows a new route and the drift of clocks.
-	pathEpoch = 30 * time.Second
-	// A probe waits at both ends of its path. If the other end has a queue of its own, and carries fullerTimes as much as
-	// this one, the delay is taken for its.
-	fullerTimes = 1.25
-	// probeKept is how long a probe counts without a newer one.
-	probeKept = 1500 * time.Millisecond
-)
-
 // delays are those of one probe. out and back include the offset between the two clocks, which a difference cancels.
 type delays struct{ out, back, round time.Duration }
 
@@ -45,24 +31,13 @@ type Echo struct {
 // Echo answers a probe.
 func (b *Budget) Echo(now time.Time) Echo {
 	queued := func(d *direction) int64 {
-		if d.queue <= calmBelow {
+		if d.queue.pressure <= calmBelow {
 			return 0
 		}
 		return int64(d.carried())
 	}
 	return Echo{UnixNanos: now.UnixNano(), Sent: queued(&b.sent), Received: queued(&b.received)}
 }
-
-// queueTarget allows for bursts: on a narrow link, a single batch takes long. That shows in the usual commit.
-func (b *Budget) queueTarget() time.Duration {
-	if b.sent.waits.usual == 0 {
-		return queueMax / 2 // It leads nothing, but the commits of others wait in its queue.
-	}
-	return min(max(b.sent.waits.usual/2, b.queueNoise()), queueMax)
-}
-
-// queueNoise is the delay that a probe can have without any queue on a link.
-func (b *Budget) queueNoise() time.Duration { return max(probeWakes*b.lateness, queueMin) }
 
 // Probed notes the echo of a probe that left at sent.
 func (b *Budget) Probed(now time.Time, node model.NodeID, sent time.Time, echo Echo) {
@@ -82,17 +57,15 @@ func (b *Budget) Probed(now time.Time, node model.NodeID, sent time.Time, echo E
 	p.latest = d
 	p.echo = echo
 	p.probedAt = now
+	b.hasNewProbes = true
 }
 
-// queues are bounded by the round trip, so that a step of either clock invents none.
+// queues are bounded by the round trip, so that a step of either clock invents none. A probe waits at both ends of its
+// path. If the other end has a queue too, and carries clearly more, the delay is taken for its.
 func (b *Budget) queues(p *path) delays {
 	base := p.least.least(p.leastBefore)
 	round := p.latest.round - base.round
 	found := delays{min(p.latest.out-base.out, round), min(p.latest.back-base.back, round), round}
-	// A distant follower is sent the bytes of whole round trips at once, which queue on any link.
-	burst := max(0, (turnBases-1)*base.round-queueMax)
-	found.out = max(0, found.out-burst)
-	found.back = max(0, found.back-burst)
 	if float64(p.echo.Received) > fullerTimes*b.sent.carried() {
 		found.out = 0
 	}
@@ -104,11 +77,9 @@ func (b *Budget) queues(p *path) delays {
 
 // ownQueues are the delays that all paths have, and that therefore arise on this broker's own link.
 func (b *Budget) ownQueues(now time.Time) (own delays, areFresh bool) {
-	for node, p := range b.paths {
-		switch age := now.Sub(p.probedAt); {
-		case age > pathEpoch:
-			delete(b.paths, node)
-		case age > probeKept:
+	for _, p := range b.paths {
+		switch {
+		case now.Sub(p.probedAt) > recent:
 		case !areFresh:
 			own = b.queues(p)
 			areFresh = true

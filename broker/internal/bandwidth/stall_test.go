@@ -137,6 +137,6 @@ func lightShape(load float64) shape {
 
 func (w *world) finish(c *backlog) {
 	for c.lacking > 0 {
-		w.run(tickInterval)
+		w.run(TickInterval)
 	}
 }

@@ -104,6 +104,7 @@
 //	pacer.go          pacer: the node's bandwidth budget, and uploads under it
 //	pacer_copies.go   what replicas outside the ISR get of it
 //	pacer_reads.go    what consumers of old records get of it
+//	pacer_uploads.go  what uploads to the remote store get of it
 //	pacer_probes.go   measuring queues, and asking followers what they can take
 //	pacer_users.go    who uses the bandwidth, for health
 //	isr.go            ISR proposals

@@ -9,7 +9,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/ister-mq/ister/broker/internal/bandwidth"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/refusal"
@@ -77,7 +76,6 @@ type local struct {
 
 	appended atomic.Int64 // bytes that producers have added, here or at a leader that this replica was in sync with
 	recent   recentEnds
-	uploaded bandwidth.Chase
 
 	reported *sizes      // by the latest report; nil before the first
 	idleAs   fingerprint // as it was when it last became idle

@@ -1,7 +1,6 @@
 package dataplane
 
 import (
-	"context"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -10,7 +9,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/bandwidth"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
-	"github.com/ister-mq/ister/internal/leaf/sleep"
+	"github.com/ister-mq/ister/broker/internal/record"
 )
 
 // pacer owns the node's bandwidth budget. Only the files pacer*.go touch its fields.
@@ -27,6 +26,7 @@ type pacer struct {
 	throttle throttle
 	isAuto   atomic.Bool
 	users    users
+	uploads  uploads
 
 	mu       sync.Mutex // guards what follows; it comes after local.mu
 	budget   *bandwidth.Budget
@@ -39,6 +39,8 @@ func newPacer(p *Plane) *pacer {
 		plane: p, budget: bandwidth.NewBudget(time.Now(), p.cfg.CapacityBytesPerSecond),
 		partners: map[model.NodeID]*partner{},
 	}
+	a.uploads.next = make(chan struct{}, 1)
+	a.uploads.flow.Class = bandwidth.Tiering
 	a.setThrottle(metadata.MoveThrottle{})
 	return a
 }
@@ -69,40 +71,15 @@ func (a *pacer) noteCopied(inSync, outside int, sync time.Duration) {
 }
 
 // turn is bandwidth.Budget.Turn.
-func (a *pacer) turn(flow *bandwidth.Flow) (bytes int, wait time.Duration) {
-	a.locked(func(b *bandwidth.Budget, now time.Time) { bytes, wait = b.Turn(now, flow) })
+func (a *pacer) turn(flow *bandwidth.Flow, fresh int) (bytes int, wait time.Duration) {
+	a.locked(func(b *bandwidth.Budget, now time.Time) { bytes, wait = b.Turn(now, flow, fresh) })
 	return bytes, wait
 }
 
-func (a *pacer) endTurn(flow *bandwidth.Flow, bytes int) {
-	a.locked(func(b *bandwidth.Budget, now time.Time) { b.Took(now, flow, bytes) })
-}
-
-// paceUpload returns when a chunk may be sent. What producers have added since the last chunk is their load, and does
-// not wait. The rest is a backlog.
-func (l *local) paceUpload(ctx context.Context, bytes int) {
-	a := l.plane.pacer
-	l.mu.Lock()
-	l.uploaded.Advance(l.appended.Load())
-	live := min(bytes, l.uploaded.Fresh())
-	l.uploaded.Spend(live)
-	l.mu.Unlock()
-	if live >= bytes/2 { // The size is only an estimate.
-		a.noteUploaded(bytes)
-		return
-	}
-	var flow bandwidth.Flow
-	for {
-		if turn, wait := a.turn(&flow); turn > 0 || sleep.For(ctx, wait) != nil {
-			break
-		}
-	}
-	a.endTurn(&flow, bytes-live)
-	a.noteUploaded(live)
-}
-
-func (a *pacer) noteUploaded(bytes int) {
-	a.locked(func(b *bandwidth.Budget, _ time.Time) { b.Sent(bandwidth.Upload, bytes) })
+// firstBatchBytes is the size of the first of some whole batches, or 0.
+func firstBatchBytes(batches []byte) int {
+	first, _, _, _ := record.Next(batches)
+	return len(first)
 }
 
 func (a *pacer) setThrottle(t metadata.MoveThrottle) {

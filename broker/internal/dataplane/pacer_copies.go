@@ -10,10 +10,9 @@ import (
 
 // copier bounds what one session sends to replicas outside the ISR. Only the session's methods use it.
 type copier struct {
-	pacer    *pacer
-	follower model.NodeID
-	flow     bandwidth.Flow
-	pass     copyPass
+	pacer *pacer
+	flow  bandwidth.Flow
+	pass  copyPass
 }
 
 // copyPass is one look at the partitions of a session. It has at most one turn.
@@ -21,6 +20,7 @@ type copyPass struct {
 	hasAsked, hasChaser bool
 	left                int // of the turn
 	background, exempt  int // bytes that were read
+	batch               int // the largest first batch among them
 	// wait is the time until the first bound that held a partition back has room; 0: none did.
 	wait time.Duration
 }
@@ -108,7 +108,7 @@ func (c *copier) allow(g *laggard, want int) int {
 		}
 	}
 	if allowed > 0 && c.isBackground(g) {
-		c.askForTurn()
+		c.askForTurn(g)
 		allowed = min(allowed, max(0, c.pass.left))
 	}
 	g.allowed = allowed
@@ -118,27 +118,24 @@ func (c *copier) allow(g *laggard, want int) int {
 	return min(want, allowed+g.chase.Fresh())
 }
 
-// askForTurn asks the follower's offer and this node's budget, once in a pass.
-func (c *copier) askForTurn() {
+// askForTurn asks the budget once in a pass. The first replica gives the session its class.
+func (c *copier) askForTurn(g *laggard) {
 	if c.pass.hasAsked {
 		return
 	}
 	c.pass.hasAsked = true
 	c.pacer.locked(func(b *bandwidth.Budget, now time.Time) {
-		to := c.pacer.partner(c.follower)
-		to.copyingAt = now
-		bytes, wait := b.Turn(now, &c.flow)
+		c.pacer.partner(c.flow.To).copyingAt = now
+		c.flow.Class = bandwidth.Restore
+		if g.isMoved {
+			c.flow.Class = bandwidth.Move
+		}
+		// Live writes are no part of the turn, since the follower's offer must not hold them back.
+		bytes, wait := b.Turn(now, &c.flow, 0)
 		if bytes == 0 {
 			c.hold(now, wait)
-			return
 		}
-		offered := to.offer.take(bytes, now)
-		to.demand.IsHeld = to.demand.IsHeld || offered < min(bytes, fetchPartitionBytes)
-		if offered == 0 {
-			c.hold(now, min(to.offer.untilRefilled(), tickInterval)) // The next probe may bring a better offer.
-			return
-		}
-		c.pass.left = max(offered, bandwidth.TurnMin)
+		c.pass.left = bytes
 	})
 }
 
@@ -151,10 +148,11 @@ func (c *copier) hold(now time.Time, wait time.Duration) {
 }
 
 // spend takes off what was read for a replica.
-func (c *copier) spend(g *laggard, bytes int) {
+func (c *copier) spend(g *laggard, batches []byte) {
+	bytes := len(batches)
 	live := bytes
 	if g.allowed > 0 {
-		live = bandwidth.Exempted(bytes, g.allowed, g.chase.Fresh())
+		live = min(bytes, g.chase.Fresh())
 	}
 	g.chase.Spend(live)
 	for _, bucket := range c.buckets(g) {
@@ -169,6 +167,7 @@ func (c *copier) spend(g *laggard, bytes int) {
 	c.pass.exempt += live
 	c.pass.background += bytes - live
 	c.pass.left -= bytes - live
+	c.pass.batch = max(c.pass.batch, firstBatchBytes(batches))
 }
 
 // endPass tells the budget what was read. It returns when a partition that was held back may go on, or 0.
@@ -180,12 +179,11 @@ func (c *copier) endPass() (wait time.Duration) {
 	}
 	c.pacer.users.noteCopies(pass.background+pass.exempt, 0)
 	c.pacer.locked(func(b *bandwidth.Budget, now time.Time) {
-		b.Sent(bandwidth.Exempt, pass.exempt)
-		b.Took(now, &c.flow, pass.background)
-		to := c.pacer.partner(c.follower)
-		to.copyingAt = now
-		to.offer.spend(pass.background)
-		to.demand.Exempt += pass.exempt
+		c.pacer.partner(c.flow.To).copyingAt = now
+		b.SentTo(c.flow.To, pass.exempt)
+		if pass.background > 0 {
+			b.Took(now, &c.flow, pass.background, pass.batch)
+		}
 	})
 	return pass.wait
 }

@@ -39,8 +39,6 @@ type probeAnswer struct {
 
 // partner is another node that is probed. pacer.mu guards it.
 type partner struct {
-	offer     throttle
-	demand    bandwidth.Demand
 	copyingAt time.Time
 
 	probedAt             time.Time
@@ -96,9 +94,8 @@ func (a *pacer) probe(isUrgent bool) {
 		case isDue:
 			var request probeRequest
 			if isCopying {
-				request.Demand = new(to.demand)
+				request.Demand = new(a.budget.Demand(now, id))
 			}
-			to.demand = bandwidth.Demand{}
 			to.isProbing = true
 			to.probedAt = now
 			a.plane.start(func() {
@@ -119,7 +116,7 @@ func (a *pacer) probeOne(id model.NodeID, to *partner, request probeRequest) {
 		to.isProbing = false
 		to.hasFailed = err != nil
 		if err == nil {
-			to.offer.rate.Store(min(max(answer.Offer, 0), rateMax))
+			b.Offered(id, answer.Offer)
 			b.Probed(now, id, sent, answer.Echo)
 		}
 	})

@@ -36,9 +36,13 @@ func (r *recentEnds) since(now time.Time, end model.Offset) model.Offset {
 func (l *local) noteAppended(now time.Time, at model.Offset, bytes int) {
 	l.recent.since(now, at)
 	l.appended.Add(int64(bytes))
+	settings, a := l.settings.Load(), l.plane.pacer
 	// A replay commits offsets, and must not slow down for their sake.
-	if !l.settings.Load().isInternal {
-		l.plane.pacer.received.Add(int64(bytes))
+	if !settings.isInternal {
+		a.received.Add(int64(bytes))
+	}
+	if settings.tiering != nil && l.leads.Load() {
+		a.uploads.appended.Add(int64(bytes))
 	}
 }
 
@@ -115,18 +119,18 @@ func (p *Plane) readBacklog(request *dataapi.FetchRequest, out *fetched, total i
 	if !b.isPaced || len(b.parts) == 0 {
 		return 0
 	}
-	if b.turn, b.wait = p.pacer.turn(&request.Reader.Flow); b.turn == 0 && !b.isOverdue {
+	fresh := 0
+	for _, part := range b.parts {
+		fresh += part.cursor.Chase.Fresh()
+	}
+	if b.turn, b.wait = p.pacer.turn(&request.Reader.Flow, fresh); b.turn == 0 && !b.isOverdue {
 		p.pacer.users.noteHeldReader()
 		return 0
-	}
-	left := b.turn
-	for _, part := range b.parts {
-		left += part.cursor.Chase.Fresh()
 	}
 	slices.SortStableFunc(b.parts, func(x, y oldRead) int { return cmp.Compare(x.cursor.Served, y.cursor.Served) })
 	for _, part := range b.parts {
 		asked := min(request.Partitions[part.index].MaxBytes, request.MaxBytes-total-bytes)
-		result := p.readPartition(request, part.index, min(asked, left-bytes), bytes == 0, out)
+		result := p.readPartition(request, part.index, min(asked, b.turn-bytes), bytes == 0, out)
 		got := len(result.Records)
 		if got > max(asked, 0) && total > 0 {
 			part.cursor.Served = request.Reader.Responses + 1
@@ -134,7 +138,7 @@ func (p *Plane) readBacklog(request *dataapi.FetchRequest, out *fetched, total i
 		}
 		bytes += got
 		// If the rest of the turn is less than a batch, to try each partition would read them all in vain.
-		if bytes >= left || got == 0 && bytes > 0 {
+		if bytes >= b.turn || got == 0 && bytes > 0 {
 			break
 		}
 	}
@@ -170,27 +174,31 @@ func (a *pacer) endFetch(request *dataapi.FetchRequest, out *fetched, total int)
 		return
 	}
 	r.Responses++
-	old := 0
+	old, batch := 0, 0
 	for _, part := range out.backlog.parts {
-		if bytes := len(out.results[part.index].Records); bytes > 0 {
+		if records := out.results[part.index].Records; len(records) > 0 {
 			part.cursor.Served = r.Responses
-			old += bytes
+			old += len(records)
+			batch = max(batch, firstBatchBytes(records))
 		}
 	}
-	exempt := bandwidth.Exempted(old, out.backlog.turn, old)
+	// What producers have added pays for any partition, since they are served in turn.
+	live := 0
 	for _, part := range out.backlog.parts {
-		live := min(exempt, part.cursor.Chase.Fresh())
-		exempt -= live
-		part.cursor.Chase.Spend(live)
-		old -= live
+		spent := min(old-live, part.cursor.Chase.Fresh())
+		part.cursor.Chase.Spend(spent)
+		live += spent
 	}
 	forgetCursors(request, out.backlog.parts)
-	switch {
-	case old == 0:
-	case out.backlog.turn > 0:
-		a.endTurn(&r.Flow, old)
-	default: // What had no turn is no debt, or it could hold moves back without a bound.
-		a.locked(func(b *bandwidth.Budget, _ time.Time) { b.Sent(bandwidth.Background, old) })
+	if old > 0 {
+		a.locked(func(b *bandwidth.Budget, now time.Time) {
+			b.Sent(bandwidth.Exempt, live)
+			if out.backlog.turn > 0 {
+				b.Took(now, &r.Flow, old-live, batch)
+			} else { // What had no turn is no debt, or it could hold moves back without a bound.
+				b.Sent(bandwidth.Background, old-live)
+			}
+		})
 	}
 	if total > 0 {
 		a.noteSent(total - old)

@@ -152,7 +152,11 @@ func TestReaderThatWaitsForItsTurn(t *testing.T) {
 	for _, maxWait := range []time.Duration{100 * time.Millisecond, time.Second, 10 * time.Second, 0} {
 		withOldRecords(t, func(t *testing.T, c *cluster, leader *Plane, ids []model.Partition) {
 			repeat(t, 200*time.Millisecond, func() { c.writeWeakly(ids[2], 1) })
-			repeat(t, tickInterval, func() { leader.pacer.endTurn(new(bandwidth.Flow), pacedCapacity) })
+			repeat(t, tickInterval, func() {
+				leader.pacer.locked(func(b *bandwidth.Budget, now time.Time) {
+					b.Took(now, new(bandwidth.Flow), pacedCapacity, pacedCapacity)
+				})
+			})
 			c.pass(20 * time.Second)
 			r := newReplayer(ids[0])
 			r.request.MaxWait = maxWait
@@ -177,13 +181,18 @@ func TestLeaderWithoutProducersKeepsAskingForOffers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, _ := newDistantCluster(t, 2, 0, declareCapacity)
 		a := c.nodes[0].plane.pacer
-		a.mu.Lock()
-		to := a.partner(2)
-		to.copyingAt = time.Now()
-		to.offer.rate.Store(1)
-		a.mu.Unlock()
+		flow := &bandwidth.Flow{To: 2}
+		a.locked(func(b *bandwidth.Budget, now time.Time) {
+			a.partner(2).copyingAt = now
+			b.Offered(2, 1)
+			b.Took(now, flow, pacedBatch, pacedBatch)
+		})
+		if turn, _ := a.turn(flow, 0); turn > 0 {
+			t.Fatal("the offer holds nothing back")
+		}
 		testwait.Within(time.Second, tickInterval)(t, "the idle follower has lifted its offer", func() bool {
-			return to.offer.rate.Load() == 0
+			turn, _ := a.turn(flow, 0)
+			return turn > 0
 		})
 	})
 }
@@ -206,6 +215,69 @@ func TestReturningReplicaWaitsForClientsUnlessItIsNeeded(t *testing.T) {
 			})
 			if took := time.Since(began); took > 3*time.Second != isPaced {
 				t.Errorf("with min ISR %d it took %v", minISR, took)
+			}
+		})
+	}
+}
+
+func TestReadersOfSmallAndLargeBatchesGetEqualBytes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, _ := newDistantCluster(t, 1, 0, declareCapacity)
+		ids, leader := c.newWide(t, 3, 1).ids, c.nodes[0].plane
+		for i, size := range []int{2_000, 100_000} {
+			for range 4_000_000 / size {
+				c.nodes[0].produce(ids[i], dataapi.AcksNone, batch(strings.Repeat("x", size)))
+			}
+		}
+		c.pass(3 * recentFor)
+		repeat(t, 400*time.Millisecond, func() { c.writeWeakly(ids[2], 1) })
+		c.pass(2 * time.Second)
+		small, large := newReplayer(ids[0]), newReplayer(ids[1])
+		repeat(t, time.Millisecond, func() { small.fetch(t, leader) })
+		repeat(t, time.Millisecond, func() { large.fetch(t, leader) })
+		c.pass(20 * time.Second)
+		if x, y := small.bytes[0].Load(), large.bytes[0].Load(); x == 0 || 4*max(x, y) > 5*min(x, y) {
+			t.Errorf("they got %d and %d bytes", x, y)
+		}
+	})
+}
+
+func TestLaggingConsumerGetsItsLiveWritesBesideReplays(t *testing.T) {
+	withOldRecords(t, func(t *testing.T, c *cluster, leader *Plane, ids []model.Partition) {
+		const seconds = 10
+		repeat(t, 100*time.Millisecond, func() { c.writeWeakly(ids[0], 1) })
+		c.pass(time.Second)
+		for range 30 {
+			r := newReplayer(ids[1])
+			repeat(t, time.Millisecond, func() { r.fetch(t, leader) })
+		}
+		late := newReplayer(ids[0])
+		late.request.Partitions[0].MaxBytes = 2 * pacedBatch
+		repeat(t, time.Millisecond, func() { late.fetch(t, leader) })
+		c.pass(seconds * time.Second)
+		if got, written := late.bytes[0].Load(), int64(seconds*10*pacedBatch); got < written*9/10 {
+			t.Errorf("it got %d bytes, while %d were written", got, written)
+		}
+	})
+}
+
+func TestUploadsOfAnyNumberOfPartitionsShareTheAllowance(t *testing.T) {
+	for _, partitions := range []int{1, 64} {
+		withOldRecords(t, func(t *testing.T, c *cluster, leader *Plane, ids []model.Partition) {
+			const seconds, piece = 20, 32 << 10
+			repeat(t, 200*time.Millisecond, func() { c.writeWeakly(ids[2], 1) })
+			c.pass(2 * time.Second)
+			var sent atomic.Int64
+			for range partitions {
+				repeat(t, time.Millisecond, func() {
+					if leader.pacer.paceUpload(t.Context(), piece) == nil {
+						sent.Add(piece)
+					}
+				})
+			}
+			c.pass(seconds * time.Second)
+			if rate := sent.Load() / seconds; rate < pacedCapacity*3/4 || rate > pacedCapacity {
+				t.Errorf("%d partitions upload %d bytes a second", partitions, rate)
 			}
 		})
 	}

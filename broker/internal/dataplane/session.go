@@ -90,7 +90,7 @@ func (p *Plane) OpenSession(from peer.Identity) (peer.FetchSession, error) {
 		return nil, refusal.New(refusal.NodeNotReady, "node "+from.Node.String(), "the leader is starting or stopping", "retry")
 	}
 	s := &session{plane: p, from: from, began: time.Now(), parts: map[model.Partition]*follow{}, wake: make(chan struct{}, 1)}
-	s.copier = copier{pacer: p.pacer, follower: from.Node}
+	s.copier = copier{pacer: p.pacer, flow: bandwidth.Flow{To: from.Node}}
 	wake := func() { sleep.Wake(s.wake) }
 	s.refill, s.forget = time.AfterFunc(time.Hour, wake), context.AfterFunc(p.ctx, wake)
 	return s, nil
@@ -348,7 +348,7 @@ func (s *session) collectOne(f *follow, left *budget, response *peer.FetchRespon
 		s.plane.pacer.noteSent(len(data.Batches))
 		s.plane.metrics.FetchFollower.Add(float64(len(data.Batches)))
 	} else {
-		s.spendOutside(l, &lagging, len(data.Batches))
+		s.spendOutside(l, &lagging, data.Batches)
 	}
 	noted := len(response.Partitions)
 	f.note(data, !keepsOwnStart && data.LogStart > max(f.sentStart, f.position.LogStart), response)
@@ -433,11 +433,12 @@ func (s *session) addCalm(response *peer.FetchResponse) {
 }
 
 // spendOutside counts what a replica outside the ISR has got.
-func (s *session) spendOutside(l *local, g *laggard, bytes int) {
+func (s *session) spendOutside(l *local, g *laggard, batches []byte) {
+	bytes := len(batches)
 	s.joining = append(s.joining, l)
 	s.moved += bytes
 	s.left.move -= bytes
-	s.copier.spend(g, bytes)
+	s.copier.spend(g, batches)
 	l.ledger.catchesUp(s.from.Node, bytes)
 	s.plane.metrics.FetchMove.Add(float64(bytes))
 }

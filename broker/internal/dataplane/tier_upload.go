@@ -54,7 +54,7 @@ func (l *local) rebuild(f *tierFacts, a tiering.Rebuild) tiering.Outcome {
 
 func (l *local) source(f *tierFacts, upTo model.Offset) tier.Source {
 	return tier.Source{
-		Log: f.log, Epoch: f.Writer.LeaderEpoch, UpTo: upTo, Pace: l.paceUpload,
+		Log: f.log, Epoch: f.Writer.LeaderEpoch, UpTo: upTo, Pace: l.plane.pacer.paceUpload,
 		Producers: func(at model.Offset) []byte {
 			l.own()
 			defer l.mu.Unlock()

@@ -32,6 +32,7 @@
 //	epochs.go    the leader epoch history
 //	read.go      records, look-ups by time, ages
 //	upload.go    from a log to the next manifest
+//	pace.go      sending a chunk piece by piece
 //	expire.go    what retention drops
 //	sweep.go     every request that deletes
 //	newest.go    finding a manifest that a head has lost

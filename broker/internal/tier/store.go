@@ -203,9 +203,18 @@ func (s *Store) hasFailed(op Operation) bool {
 func (s *Store) request(
 	ctx context.Context, op Operation, name string, size int64, send func(context.Context) (int, error),
 ) error {
-	limited, cancel := context.WithTimeout(ctx, deadlines[op]+time.Duration(size/linkBytesPerSecondMin)*time.Second)
+	limited, cancel := context.WithTimeout(ctx, timeoutOf(op, size))
 	defer cancel()
 	n, err := send(limited)
+	return s.finish(ctx, op, name, n, err)
+}
+
+func timeoutOf(op Operation, size int64) time.Duration {
+	return deadlines[op] + time.Duration(size/linkBytesPerSecondMin)*time.Second
+}
+
+// finish notes the outcome of a request that has carried n bytes, and returns the error for its caller.
+func (s *Store) finish(ctx context.Context, op Operation, name string, n int, err error) error {
 	if errors.Is(ctx.Err(), context.Canceled) && err != nil {
 		return err // That says nothing of the store.
 	}

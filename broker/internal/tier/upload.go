@@ -40,8 +40,8 @@ type Source struct {
 	CutsTail bool
 	// Producers gives segment.Log.ProducersBefore.
 	Producers func(model.Offset) []byte
-	// Pace returns when a chunk of about so many bytes may be sent. It may be nil.
-	Pace func(ctx context.Context, bytes int)
+	// Pace is called for each piece of each chunk. It may be nil.
+	Pace Pace
 }
 
 // Change is a manifest that has been written to the store, but is not committed yet.
@@ -184,9 +184,6 @@ func (s *Store) uploadChunks(
 		read := func(room []byte, at model.Offset, maxBytes int) ([]byte, error) {
 			return src.Log.ReadInto(room, at, maxBytes, end, true)
 		}
-		if src.Pace != nil {
-			src.Pace(ctx, s.expectedBytes(src.Log, from, end))
-		}
 		u, size := &upload{}, int64(s.roomFor(src.Log, from, end))
 		if uploads = append(uploads, u); s.uploads.Acquire(ctx, size) != nil {
 			u.err = ctx.Err()
@@ -203,7 +200,7 @@ func (s *Store) uploadChunks(
 		from, u.entry.Name = u.entry.End, w.name(chunks)
 		running.Go(func() {
 			defer s.uploads.Release(size)
-			if u.err = s.put(ctx, p.Prefix+u.entry.Name, *buf); u.err != nil {
+			if u.err = s.putPaced(ctx, p.Prefix+u.entry.Name, *buf, src.Pace); u.err != nil {
 				hasFailed.Store(true) // The store may still be reading the buffer.
 			} else if isPooled {
 				buffers.Put(buf)

@@ -17,7 +17,7 @@ func brokerTools() []tool {
 		},
 		{
 			op: ops.Balance.Entry, title: "Balance of the brokers", toolset: toolsetBrokers, list: "balance.brokers",
-			doc:  "Each broker's leaders, replicas, traffic and disk use (null: unknown), and why any is busy or full.",
+			doc:  "Each broker's leaders, replicas, traffic, disk use and load (null: unknown), and why any is busy or full.",
 			next: then("brokers_rebalance", "shows the plan that would even it out"),
 			read: func(_ input, into any) error {
 				into.(*ops.BalanceInput).WithFindings = true

@@ -786,11 +786,15 @@ type Load struct {
 	// disk_used_bytes and disk_total_bytes are of the file system with its data; null when unknown.
 	DiskUsedBytes  *wrapperspb.Int64Value `protobuf:"bytes,8,opt,name=disk_used_bytes,json=diskUsedBytes,proto3" json:"disk_used_bytes,omitempty"`
 	DiskTotalBytes *wrapperspb.Int64Value `protobuf:"bytes,9,opt,name=disk_total_bytes,json=diskTotalBytes,proto3" json:"disk_total_bytes,omitempty"`
-	// client_load_ratio is what clients and in-sync replicas use of its capacity, in the fuller direction; 1 is all of it.
-	// It is null while the capacity is unknown, and in a plan or a forecast.
+	// client_load_ratio is the highest use of its links, disk time and CPU by clients and in-sync replicas; 1 is all of
+	// it. It is at least 1 while the broker throttles producers. It is null while unknown, and in a plan or a forecast.
 	ClientLoadRatio *wrapperspb.DoubleValue `protobuf:"bytes,10,opt,name=client_load_ratio,json=clientLoadRatio,proto3" json:"client_load_ratio,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// client_load_resource has that use: link_in, link_out, disk or cpu, or replication if producers wait for a follower.
+	ClientLoadResource string `protobuf:"bytes,11,opt,name=client_load_resource,json=clientLoadResource,proto3" json:"client_load_resource,omitempty"`
+	// client_load_unknown_reason says why client_load_ratio is null. It is empty in a plan or a forecast.
+	ClientLoadUnknownReason string `protobuf:"bytes,12,opt,name=client_load_unknown_reason,json=clientLoadUnknownReason,proto3" json:"client_load_unknown_reason,omitempty"`
+	unknownFields           protoimpl.UnknownFields
+	sizeCache               protoimpl.SizeCache
 }
 
 func (x *Load) Reset() {
@@ -891,6 +895,20 @@ func (x *Load) GetClientLoadRatio() *wrapperspb.DoubleValue {
 		return x.ClientLoadRatio
 	}
 	return nil
+}
+
+func (x *Load) GetClientLoadResource() string {
+	if x != nil {
+		return x.ClientLoadResource
+	}
+	return ""
+}
+
+func (x *Load) GetClientLoadUnknownReason() string {
+	if x != nil {
+		return x.ClientLoadUnknownReason
+	}
+	return ""
 }
 
 // Forecast is what a change of members would make of the present load. The controller plans
@@ -2058,7 +2076,7 @@ const file_admin_adminv1_types_proto_rawDesc = "" +
 	"\x05bytes\x18\v \x01(\v2\x1b.google.protobuf.Int64ValueR\x05bytes\x12 \n" +
 	"\vincarnation\x18\f \x01(\tR\vincarnation\x12\x14\n" +
 	"\x05epoch\x18\r \x01(\x03R\x05epoch\x12\x16\n" +
-	"\x06reason\x18\x0e \x01(\tR\x06reason\"\x94\x04\n" +
+	"\x06reason\x18\x0e \x01(\tR\x06reason\"\x83\x05\n" +
 	"\x04Load\x12\x1b\n" +
 	"\tbroker_id\x18\x01 \x01(\x05R\bbrokerId\x12\x18\n" +
 	"\aleaders\x18\x02 \x01(\x05R\aleaders\x12\x1a\n" +
@@ -2070,7 +2088,9 @@ const file_admin_adminv1_types_proto_rawDesc = "" +
 	"\x0fdisk_used_bytes\x18\b \x01(\v2\x1b.google.protobuf.Int64ValueR\rdiskUsedBytes\x12E\n" +
 	"\x10disk_total_bytes\x18\t \x01(\v2\x1b.google.protobuf.Int64ValueR\x0ediskTotalBytes\x12H\n" +
 	"\x11client_load_ratio\x18\n" +
-	" \x01(\v2\x1c.google.protobuf.DoubleValueR\x0fclientLoadRatio\"\xba\x01\n" +
+	" \x01(\v2\x1c.google.protobuf.DoubleValueR\x0fclientLoadRatio\x120\n" +
+	"\x14client_load_resource\x18\v \x01(\tR\x12clientLoadResource\x12;\n" +
+	"\x1aclient_load_unknown_reason\x18\f \x01(\tR\x17clientLoadUnknownReason\"\xba\x01\n" +
 	"\bForecast\x12,\n" +
 	"\x06before\x18\x01 \x03(\v2\x14.ister.admin.v1.LoadR\x06before\x12*\n" +
 	"\x05after\x18\x02 \x03(\v2\x14.ister.admin.v1.LoadR\x05after\x12\x1f\n" +

@@ -35,10 +35,3 @@ func printLoads(w io.Writer, before, after []*adminv1.Load) {
 	}
 	t.print(w)
 }
-
-func clientLoad(l *adminv1.Load) string {
-	if l.GetClientLoadRatio() == nil {
-		return "unknown"
-	}
-	return fmt.Sprintf("%.0f%%", 100*l.GetClientLoadRatio().GetValue())
-}

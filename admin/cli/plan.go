@@ -221,9 +221,12 @@ func printBalance(w io.Writer, b *adminv1.Balance) {
 	for _, l := range b.GetBrokers() {
 		r := ops.LoadRowOf(l)
 		t.row(number(r.Broker), r.Leaders, r.Replicas, knownSize(l.GetBytes()), yesNo(l.GetFenced()),
-			r.In, r.Out, r.Disk, clientLoad(l))
+			r.In, r.Out, r.Disk, ops.ClientLoad(l))
 	}
 	t.print(w)
+	for _, clause := range ops.UnknownClientLoads(b.GetBrokers()) {
+		_, _ = fmt.Fprintf(w, "Note: %s.\n", clause)
+	}
 }
 
 func yesNo(b bool) string {

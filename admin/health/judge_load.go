@@ -3,8 +3,10 @@ package health
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/ister-mq/ister/admin/adminv1"
+	"github.com/ister-mq/ister/admin/ops"
 	"github.com/ister-mq/ister/internal/leaf/advice"
 	"github.com/ister-mq/ister/internal/leaf/plural"
 	"github.com/ister-mq/ister/internal/leaf/userinput"
@@ -46,7 +48,8 @@ func (j *judge) load() string {
 			j.report.Findings[i].setAdvice(againstSaturation)
 		}
 	}
-	return j.trafficRange()
+	clauses := ops.ClientLoadSummary(j.facts.Balance.GetBrokers())
+	return strings.Join(append([]string{j.trafficRange()}, clauses...), "; ")
 }
 
 func (j *judge) hasSlowBroker() bool {

@@ -60,6 +60,9 @@ JSON) while nothing is placed.`,
 	Summary: func(_ BalanceInput, r *adminv1.GetBalanceResponse) string {
 		leaders := xslices.Map(r.GetBalance().GetBrokers(), (*adminv1.Load).GetLeaders)
 		words := fmt.Sprintf("Coefficient of variation of leaders: %s; leaders %v", Variation(r.GetBalance()), leaders)
+		for _, clause := range ClientLoadSummary(r.GetBalance().GetBrokers()) {
+			words += "; " + clause
+		}
 		if found := r.GetFindings(); len(found) > 0 {
 			words += "; " + abridged(found[0])
 		}

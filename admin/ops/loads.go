@@ -1,8 +1,11 @@
 package ops
 
 import (
+	"cmp"
 	"fmt"
+	"maps"
 	"slices"
+	"strings"
 
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
@@ -58,6 +61,49 @@ func LoadRowOf(l *adminv1.Load) LoadRow {
 		Out:      perSecond(l.GetOutBytesPerSecond()),
 		Disk:     disk,
 	}
+}
+
+// ClientLoad is a broker's client load and the resource that has it, such as "62% (link in)", or "unknown".
+func ClientLoad(l *adminv1.Load) string {
+	if l.GetClientLoadRatio() == nil {
+		return "unknown"
+	}
+	says := fmt.Sprintf("%.0f%%", 100*l.GetClientLoadRatio().GetValue())
+	if resource := l.GetClientLoadResource(); resource != "" {
+		says += " (" + strings.ReplaceAll(resource, "_", " ") + ")"
+	}
+	return says
+}
+
+// UnknownClientLoads has a clause for each reason why a client load is unknown, with the brokers that have it.
+func UnknownClientLoads(brokers []*adminv1.Load) (clauses []string) {
+	ids := map[string][]string{}
+	for _, l := range brokers {
+		if reason := l.GetClientLoadUnknownReason(); reason != "" {
+			ids[reason] = append(ids[reason], fmt.Sprint(l.GetBrokerId()))
+		}
+	}
+	for _, reason := range slices.Sorted(maps.Keys(ids)) {
+		who := "broker "
+		if len(ids[reason]) > 1 {
+			who = "brokers "
+		}
+		who += strings.Join(ids[reason], ", ")
+		clauses = append(clauses, fmt.Sprintf("the client load of %s is unknown (%s)", who, reason))
+	}
+	return clauses
+}
+
+// ClientLoadSummary has a clause for the highest client load that is known, and those of UnknownClientLoads.
+func ClientLoadSummary(brokers []*adminv1.Load) (clauses []string) {
+	known := xslices.Filter(brokers, func(l *adminv1.Load) bool { return l.GetClientLoadRatio() != nil })
+	if len(known) > 0 {
+		top := slices.MaxFunc(known, func(a, b *adminv1.Load) int {
+			return cmp.Compare(a.GetClientLoadRatio().GetValue(), b.GetClientLoadRatio().GetValue())
+		})
+		clauses = []string{fmt.Sprintf("the highest client load is %s on broker %d", ClientLoad(top), top.GetBrokerId())}
+	}
+	return append(clauses, UnknownClientLoads(brokers)...)
 }
 
 func rowAmong(loads []*adminv1.Load, id int32) LoadRow {

@@ -32,12 +32,15 @@ func addUse(load *adminv1.Load, n placement.NodeBalance) {
 	}
 }
 
-// addClientLoads fills in the client load of the brokers that know their capacity.
+// addClientLoads fills in the client load of each broker, or why it is unknown.
 func (s *service) addClientLoads(brokers []*adminv1.Load) {
-	loads := s.backend.Standing().Loads
+	figures := s.backend.Standing().Figures
 	for _, b := range brokers {
-		if share, isKnown := loads[model.NodeID(b.GetBrokerId())].Share(); isKnown {
-			b.ClientLoadRatio = wrapperspb.Double(share)
+		figure := figures[model.NodeID(b.GetBrokerId())]
+		b.ClientLoadResource = string(figure.Resource)
+		b.ClientLoadUnknownReason = figure.WhyUnknown()
+		if figure.IsKnown() {
+			b.ClientLoadRatio = wrapperspb.Double(figure.Ratio)
 		}
 	}
 }

@@ -68,13 +68,16 @@ func TestEveryRemovalFromASaturatedClusterWarns(t *testing.T) {
 	}
 }
 
-func TestClientLoadIsShownWhereACapacityIsKnown(t *testing.T) {
+func TestClientLoadNamesItsResourceOrWhyItIsUnknown(t *testing.T) {
 	c := newCluster(t, 4)
 	c.prints(t, "topics create orders --partitions 12")
 	c.isFlooded.Store(true)
-	if out := c.prints(t, "brokers balance", "CLIENT LOAD", " 90%\n"); strings.Count(out, " unknown\n") != 3 {
+	if out := c.prints(t, "brokers balance", "CLIENT LOAD", " 90% (link in)\n"); strings.Count(out, " unknown\n") != 3 {
 		t.Errorf("want three brokers of unknown load:\n%s", out)
 	}
-	c.prints(t, "brokers balance --output json", `"client_load_ratio": 0.9`, `"client_load_ratio": null`)
+	c.prints(t, "brokers balance --output json", `"client_load_ratio": 0.9`, `"client_load_ratio": null`,
+		`"client_load_resource": "link_in"`, `"client_load_unknown_reason": "the broker is measuring`)
+	c.prints(t, "brokers balance", "broker 2 is unknown (the broker is measuring",
+		"brokers 3, 4 is unknown (the broker reports none")
 	c.prints(t, "cluster decommission 4 --dry-run", "120 % of the capacity of broker 1")
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/access"
 	"github.com/ister-mq/ister/broker/internal/adminapi"
 	"github.com/ister-mq/ister/broker/internal/bandwidth"
+	"github.com/ister-mq/ister/broker/internal/clientload"
 	"github.com/ister-mq/ister/broker/internal/membership"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
@@ -400,6 +401,10 @@ func (n *fakeNode) Standing() membership.Evidence {
 		e.Loads = map[model.NodeID]bandwidth.Load{
 			1: {Received: bandwidth.Use{Clients: 9 << 20, Capacity: 10 << 20}},
 			2: {Received: bandwidth.Use{Clients: 9 << 20}},
+		}
+		e.Figures = map[model.NodeID]clientload.Figure{
+			1: {Ratio: 0.9, Resource: clientload.LinkIn},
+			2: {Unknown: clientload.Measuring},
 		}
 	}
 	return e

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/ister-mq/ister/broker/internal/bandwidth"
+	"github.com/ister-mq/ister/broker/internal/clientload"
 	"github.com/ister-mq/ister/broker/internal/membership"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
@@ -159,6 +160,7 @@ func (p *Plane) Standing() membership.Evidence {
 	v, _ := term.view()
 	e := membership.Standing(p.Image(), v)
 	e.Loads = map[model.NodeID]bandwidth.Load{}
+	e.Figures = map[model.NodeID]clientload.Figure{}
 	term.mu.Lock()
 	defer term.mu.Unlock()
 	for _, n := range e.Image.SortedNodes() {
@@ -167,6 +169,7 @@ func (p *Plane) Standing() membership.Evidence {
 			continue
 		}
 		e.Loads[n.ID] = c.report.Load
+		e.Figures[n.ID] = c.report.Figure
 		if c.report.IsSaturated {
 			e.Saturated = append(e.Saturated, n.ID)
 		}

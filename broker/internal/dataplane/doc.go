@@ -101,6 +101,8 @@
 //	buffers.go        pooled read buffers
 //	throttle.go       a token bucket
 //	replica_quota.go  Kafka's throttles of single replicas
+//	client_load.go    loadGauge: the readings behind the node's client load
+//	client_load_links.go  measuring its links with other nodes
 //	pacer.go          pacer: the node's bandwidth budget, and uploads under it
 //	pacer_copies.go   what replicas outside the ISR get of it
 //	pacer_reads.go    what consumers of old records get of it

@@ -107,7 +107,6 @@ func (a *pacer) tick(lateness time.Duration) {
 		isUrgent = b.NeedsProbes() || a.isCopying(now)
 	})
 	a.users.tick(time.Now())
-	p.metrics.SetClientLoad(a.load().Share())
 	if isUrgent || a.hasWriters.Load() {
 		a.probe(isUrgent)
 	}

@@ -23,6 +23,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/tiering"
 	"github.com/ister-mq/ister/broker/internal/vfs"
 	"github.com/ister-mq/ister/internal/leaf/awake"
+	"github.com/ister-mq/ister/internal/leaf/platform"
 	"github.com/ister-mq/ister/internal/leaf/sleep"
 	"github.com/ister-mq/ister/internal/leaf/xslices"
 	"github.com/ister-mq/ister/internal/objectstore"
@@ -45,6 +46,7 @@ type Control interface {
 // Peers opens fetch sessions to other nodes, and asks them.
 type Peers interface {
 	OpenFetch(ctx context.Context, to peer.Target) (*peer.FetchClient, error)
+	OpenPadding(ctx context.Context, to peer.Target, requestBytes, responseBytes int) (*peer.Padding, error)
 	Call(ctx context.Context, to peer.Target, name string, request, response any) error
 	Probe(ctx context.Context, to peer.Target) (peer.Identity, error)
 	Handle(name string, access peer.Access, handler peer.Handler)
@@ -65,8 +67,10 @@ type Config struct {
 	// MoveBytesPerSecond bounds what is sent to replicas outside the ISR, over
 	// all partitions; 0 is no bound.
 	MoveBytesPerSecond int64
-	// CapacityBytesPerSecond is what the node can send, and what it can receive; 0: it learns that.
+	// CapacityBytesPerSecond is what the node can send, and what it can receive; 0: it measures that.
 	CapacityBytesPerSecond int64
+	// ReadCPU is nil where the process's CPU says nothing of the node, as in a simulation.
+	ReadCPU func() platform.CPUTimes
 	// InternalBytesMax is the size from which a log of an internal topic is due for a snapshot; 0 is the default.
 	InternalBytesMax int64
 	// DiskReserveBytes is the free space below which appends are refused; 0 none.
@@ -221,6 +225,7 @@ type Plane struct {
 	unpacking     chan struct{} // holds a token for each look-up by time: batches may unpack to a lot
 	news          sleep.Signal  // fires when another image was carried out
 	pacer         *pacer
+	clientLoad    *loadGauge
 	quotas        atomic.Pointer[replicaQuotas]
 	disk          diskState
 	tails         tails
@@ -270,6 +275,8 @@ func Open(cfg Config) (*Plane, error) {
 	p.verifier = Verifier{host: p, all: &p.all, ctx: p.ctx}
 	p.opened = openedMarks{fs: cfg.FS, dir: path.Join(cfg.Dir, "opened")}
 	p.freeGradually()
+	p.clientLoad = newLoadGauge(p)
+	p.cfg.FS = vfs.Watched(p.cfg.FS, &p.clientLoad.syncs)
 	if err := p.openDirectories(); err != nil {
 		p.cancel()
 		return nil, err
@@ -316,6 +323,9 @@ func (p *Plane) Run(control Control, peers Peers) {
 	peers.Handle(methodHold, peer.MembersOnly, p.answerHold)
 	peers.Handle(methodInflow, peer.MembersOnly, p.answerInflow)
 	peers.Handle(methodProbe, peer.MembersOnly, peer.Decoded(p.pacer.answerProbe))
+	peers.Handle(methodCapacity, peer.MembersOnly, peer.Decoded(p.clientLoad.answerCapacity))
+	p.start(p.clientLoad.readLoop)
+	p.start(p.clientLoad.measureLoop)
 	p.start(p.compactLoop)
 	p.start(p.retentionLoop)
 	p.start(p.deletionLoop)

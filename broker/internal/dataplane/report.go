@@ -24,10 +24,10 @@ func (p *Plane) Report() membership.Report {
 		Partial:    true,
 		Bytes:      map[model.Partition]int64{},
 		Tails:      map[model.Partition]placement.Tail{},
-		Load:       p.pacer.load(),
 		SeeksStore: p.remote.SeeksStore(),
 		Known:      isKnown,
 	}
+	report.Load, report.Figure = p.clientLoad.report()
 	report.MoveBytesMax, report.MoveBytes = p.pacer.copyRates()
 	report.IsSaturated = p.admitter.wasSaturated(time.Now())
 	report.IsThrottling = report.IsSaturated && time.Since(p.admitter.Saturation().Until) < throttlingKept

@@ -67,5 +67,5 @@ func (c Cluster) written() (sum int64) {
 
 func (c Cluster) hasUnknownCapacity(n node) bool {
 	load := c.Loads[n.Node]
-	return load.Received.Capacity == 0 || load.Sent.Capacity == 0
+	return load.Received.Likely() == 0 || load.Sent.Likely() == 0
 }

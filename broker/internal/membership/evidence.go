@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/ister-mq/ister/broker/internal/bandwidth"
+	"github.com/ister-mq/ister/broker/internal/clientload"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/placement"
@@ -35,6 +36,8 @@ type Evidence struct {
 	Saturated []model.NodeID
 	// Loads has what the live nodes report of their clients and their capacity.
 	Loads map[model.NodeID]bandwidth.Load
+	// Figures has their client loads.
+	Figures map[model.NodeID]clientload.Figure
 }
 
 // Standing is the evidence for changes that are no preflight.

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/ister-mq/ister/broker/internal/bandwidth"
+	"github.com/ister-mq/ister/broker/internal/clientload"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/placement"
 	"github.com/ister-mq/ister/broker/internal/traffic"
@@ -30,6 +31,8 @@ type Report struct {
 	MoveBytes    int64 `json:"move_bytes,omitempty"`
 	// Load is zero from a release that does not measure it.
 	Load bandwidth.Load `json:"load,omitzero"`
+	// Figure is the client load. It is zero from a release that computes none.
+	Figure clientload.Figure `json:"figure,omitzero"`
 	// ListenersInUse names the Kafka listeners on which clients have produced or fetched since the start.
 	ListenersInUse []string `json:"listeners_in_use,omitempty"`
 	// SeeksStore reports that the node is configured with a remote store, but the metadata does not yet say that the
@@ -102,7 +105,7 @@ func (r Report) Same(b Report) bool {
 	drift := r.Disk.FreeBytes - b.Disk.FreeBytes
 	return r.Known == b.Known && r.Disk.Known == b.Disk.Known && r.Disk.Full == b.Disk.Full && r.Disk.TotalBytes == b.Disk.TotalBytes &&
 		r.SeeksStore == b.SeeksStore && r.IsDamaged == b.IsDamaged && r.IsSaturated == b.IsSaturated &&
-		r.IsThrottling == b.IsThrottling &&
+		r.IsThrottling == b.IsThrottling && r.Figure.IsNear(b.Figure) &&
 		isSameUse(r.Load.Sent, b.Load.Sent) && isSameUse(r.Load.Received, b.Load.Received) &&
 		max(drift, -drift) <= min(r.Disk.TotalBytes/1000, r.Disk.FreeBytes/100) &&
 		len(r.Retired)+len(b.Retired) == 0 && slices.Equal(r.Progress, b.Progress)
@@ -113,5 +116,5 @@ const rateDriftPart, rateDriftMin = 20, 4 << 10
 
 func isSameUse(a, b bandwidth.Use) bool {
 	isNear := func(x, y int64) bool { return max(x-y, y-x) <= max(x/rateDriftPart, rateDriftMin) }
-	return isNear(a.Clients, b.Clients) && isNear(a.Capacity, b.Capacity)
+	return isNear(a.Clients, b.Clients) && isNear(a.Capacity, b.Capacity) && isNear(a.Estimate, b.Estimate)
 }

@@ -97,7 +97,7 @@ type Config struct {
 	MoveBytesPerSecond int64
 	// MovesMayRise lifts that bound, since nobody has set it.
 	MovesMayRise bool
-	// CapacityBytesPerSecond is what this node can send, and what it can receive. With 0 it learns that.
+	// CapacityBytesPerSecond is what this node can send, and what it can receive. With 0 it measures that.
 	CapacityBytesPerSecond int64
 	// CompactionMemoryBytes bounds the memory for keys while a log is compacted, and
 	// CompactionBytesPerSecond what that reads and writes; 0 is no bound.
@@ -228,7 +228,7 @@ var Settings = []Setting{
 		"bound on what this node sends to replicas being moved; 0: none; unless it is set, moves get what clients leave",
 		bytesOf(userinput.Rate, func(c *Config) *int64 { return &c.MoveBytesPerSecond })},
 	{"capacity-bytes-per-second", TypeBytes, "0",
-		"what this node can send, and what it can receive; 0: it learns that from queueing delay",
+		"what this node can send, and what it can receive; 0: it measures that with other nodes",
 		bytesOf(userinput.Rate, func(c *Config) *int64 { return &c.CapacityBytesPerSecond })},
 	{"compaction-memory-bytes", TypeBytes, "64MiB", "memory for keys while a compacted topic's log is cleaned, 32 bytes for each", bytesOf(userinput.Size, func(c *Config) *int64 { return &c.CompactionMemoryBytes })},
 	{"compaction-bytes-per-second", TypeBytes, "32MiB", "bound on what compaction reads and writes; 0: none. Unless it is set, compaction may go faster while that slows no writes", bytesOf(userinput.Rate, func(c *Config) *int64 { return &c.CompactionBytesPerSecond })},

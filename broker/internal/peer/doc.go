@@ -1,5 +1,5 @@
 // Package peer carries all traffic between nodes over one listener: raft
-// streams, control calls, replication fetch sessions and relay streams.
+// streams, control calls, replication fetch sessions, relay streams and padding streams.
 //
 // Every connection opens with a handshake that names the cluster, the node, its
 // incarnation and its epoch, and whom it is meant for. A connection that reached
@@ -39,6 +39,7 @@
 //	control.go       control calls: frames, connection reuse, dispatch
 //	streams.go       raft streams, handed on as plain connections
 //	relay.go         relay streams: requests that a node makes for its clients
+//	padding.go       padding streams, by which a node measures its link
 //	fetch.go         the types of a fetch session
 //	fetchwire.go     the bytes of a fetch session
 //	fetchsession.go  the follower's end of a fetch session

@@ -21,6 +21,7 @@ const (
 	streamControl stream = 2
 	streamFetch   stream = 3
 	streamRelay   stream = 4
+	streamPadding stream = 5
 )
 
 const (
@@ -164,7 +165,7 @@ func (e *Endpoint) accept(raw net.Conn) (net.Conn, stream, hello, *refusal.Refus
 		}
 	}
 	s := stream(kind)
-	if s < streamRaft || s > streamRelay {
+	if s < streamRaft || s > streamPadding {
 		return nil, 0, h, nil, fmt.Errorf("handshake asks for unknown stream %d", kind)
 	}
 	self := e.Identity()

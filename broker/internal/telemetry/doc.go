@@ -20,7 +20,8 @@
 //	visible.go  the metrics without the topics and groups that a caller may not see
 //	denials.go  Denials: who was denied what, at a bounded rate
 //	groups.go   the limits of groups, and the dead letters of share groups
-//	saturation.go how near saturation a node is, what it is short of, and who uses most
+//	client_load.go the client load, the use of each resource, and why the load is unknown
+//	saturation.go what a saturated node is short of, and who uses most
 //	tier.go     the counters and events of the remote store
 //	events.go   Event, the event types, and Log, which writes them
 package telemetry

@@ -47,6 +47,7 @@ type Metrics struct {
 	ProducersForgotten, ProducersRefused           prometheus.Counter
 	ProduceLatency                                 prometheus.Histogram
 	AdmissionWait                                  prometheus.Counter
+	clientResources, clientLoadUnknown             *prometheus.GaugeVec
 	saturated, heaviest, clientLoad                *prometheus.GaugeVec
 	heaviestLabels                                 map[[2]string]bool // of the one who sets them
 	FetchConsumer, FetchFollower, FetchMove        prometheus.Counter
@@ -207,6 +208,8 @@ func NewMetrics() *Metrics {
 		CompactionRead: b.counter("ister_compaction_read_bytes_total", ""), CompactionFreed: b.counter("ister_compaction_freed_bytes_total", ""),
 		AdmissionWait:      b.counter("ister_admission_wait_seconds_total", ""),
 		clientLoad:         b.gauges["ister_client_load_ratio"],
+		clientResources:    b.gauges["ister_client_resource_ratio"],
+		clientLoadUnknown:  b.gauges["ister_client_load_unknown"],
 		saturated:          b.gauges["ister_admission_saturated"],
 		heaviest:           b.gauges["ister_admission_heaviest_bytes_per_second"],
 		ProducerEntries:    b.gauge("ister_producer_state_count", ""),

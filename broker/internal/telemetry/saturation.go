@@ -28,12 +28,3 @@ func (m *Metrics) SetSaturation(r admission.Report) {
 	}
 	m.heaviestLabels = users
 }
-
-// SetClientLoad takes the part of the node's capacity that clients use. While that is unknown, its series is absent.
-func (m *Metrics) SetClientLoad(share float64, isKnown bool) {
-	if !isKnown {
-		m.clientLoad.Reset()
-		return
-	}
-	m.clientLoad.WithLabelValues().Set(share)
-}

@@ -3,6 +3,8 @@ package telemetry
 import (
 	"fmt"
 	"strings"
+
+	"github.com/ister-mq/ister/broker/internal/clientload"
 )
 
 // Kind is how a metric behaves.
@@ -68,7 +70,14 @@ var Table = []Metric{
 	{Name: "ister_disk_growth_bytes_per_second", Kind: Gauge, Unit: "bytes per second", Help: "trend of what is used of it, in the time that ister_disk_watched_seconds says; 0 until then"},
 	{Name: "ister_disk_watched_seconds", Kind: Gauge, Unit: "seconds", Help: "how long the growth was measured: at most a week, and since the start of this process"},
 	{Name: "ister_client_load_ratio", Kind: Gauge, Unit: "ratio",
-		Help: "part of this node's capacity that clients use, without background work; absent while that is unknown"},
+		Help: "highest use of this node's links, disk time and CPU by clients, and at least 1 while it throttles " +
+			"producers; absent while that is unknown"},
+	{Name: "ister_client_resource_ratio", Kind: Gauge, Unit: "ratio",
+		Label: "resource", Values: labelValues(clientload.Resources),
+		Help: "use of each resource by clients, of which ister_client_load_ratio is the highest; absent while unknown"},
+	{Name: "ister_client_load_unknown", Kind: Gauge, Unit: "boolean",
+		Label: "reason", Values: labelValues(clientload.Reasons),
+		Help: "1 for the reason why ister_client_load_ratio is absent"},
 	{Name: "ister_client_memory_limit_bytes", Kind: Gauge, Unit: "bytes", Help: "memory for requests and answers of Kafka clients"},
 	{Name: "ister_client_memory_used_bytes", Kind: Gauge, Unit: "bytes", Help: "how much of it is held"},
 	{Name: "ister_connection_count", Kind: Gauge, Unit: "connections", Label: "listener", Values: []string{"kafka", "admin", "metrics", "node"}, Help: "open connections by port"},

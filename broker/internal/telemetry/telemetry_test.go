@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/ister-mq/ister/broker/internal/admission"
+	"github.com/ister-mq/ister/broker/internal/clientload"
 	"github.com/ister-mq/ister/broker/internal/telemetry"
 )
 
@@ -71,7 +72,7 @@ func TestHandlerServesEveryMetric(t *testing.T) {
 	m.SetCluster(telemetry.Cluster{ID: "c", IsController: true})
 	m.Certificates.WithLabelValues("node").Set(1)
 	m.SetRemoteUp(true)
-	m.SetClientLoad(0, true)
+	m.SetClientLoad(clientload.Figure{Resource: clientload.CPU}, map[clientload.Resource]float64{clientload.CPU: 0})
 	m.SetSaturation(admission.Report{By: admission.Disk, Users: []admission.Usage{{ID: "gone"}}})
 	m.SetSaturation(admission.Report{By: admission.Disk, Users: []admission.Usage{{ID: "heavy\xff"}}})
 	m.WatchDeadLetters(func() telemetry.DeadLetterTroubles {
@@ -101,21 +102,29 @@ func TestHandlerServesEveryMetric(t *testing.T) {
 	}
 }
 
-func TestClientLoadIsAbsentWhileUnknown(t *testing.T) {
+func TestClientLoadIsAbsentWhileUnknownAndSaysWhy(t *testing.T) {
 	m := telemetry.NewMetrics()
-	expect := func(when, want string) {
+	expect := func(series, want string) {
+		t.Helper()
 		w := httptest.NewRecorder()
 		m.Handler().ServeHTTP(w, httptest.NewRequest("GET", "/metrics", nil))
-		_, rest, _ := strings.Cut(w.Body.String(), "\nister_client_load_ratio ")
+		_, rest, _ := strings.Cut(w.Body.String(), "\nister_client_"+series+" ")
 		if got, _, _ := strings.Cut(rest, "\n"); got != want {
-			t.Errorf("%s: got %q, want %q", when, got, want)
+			t.Errorf("%s: got %q, want %q", series, got, want)
 		}
 	}
-	expect("at the start", "")
-	m.SetClientLoad(0.6, true)
-	expect("learned", "0.6")
-	m.SetClientLoad(0, false)
-	expect("forgotten", "")
+	expect("load_ratio", "")
+	uses := map[clientload.Resource]float64{clientload.LinkIn: 0.6, clientload.CPU: 0.1}
+	m.SetClientLoad(clientload.Figure{Ratio: 0.6, Resource: clientload.LinkIn}, uses)
+	expect("load_ratio", "0.6")
+	expect(`resource_ratio{resource="link_in"}`, "0.6")
+	expect(`load_unknown{reason="measuring"}`, "0")
+	delete(uses, clientload.LinkIn)
+	m.SetClientLoad(clientload.Figure{Unknown: clientload.Measuring}, uses)
+	expect("load_ratio", "")
+	expect(`resource_ratio{resource="link_in"}`, "")
+	expect(`resource_ratio{resource="cpu"}`, "0.1")
+	expect(`load_unknown{reason="measuring"}`, "1")
 }
 
 func TestLogWritesConstantMessageAndKeys(t *testing.T) {

@@ -21,6 +21,7 @@
 //	cache.go     Evict, WriteBack: advice to the page cache
 //	gradual.go   Gradual: removed files are freed little by little
 //	spare.go     Spare, Reserve: what can be appended even to a full disk
+//	watched.go   Watched: a file system whose syncs are timed
 //	memory.go    Memory: files in memory
 //	crash.go     CrashClone: what a power failure leaves
 //	faulty.go    Faulty: errors on demand

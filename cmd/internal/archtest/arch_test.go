@@ -38,7 +38,7 @@ var layers = [][]string{
 	{"broker/internal/record", "broker/internal/trie", "broker/internal/placement/tuning"},
 	// decisions
 	{"broker/internal/share", "broker/internal/access", "broker/internal/admission", "broker/internal/bandwidth", "broker/internal/placement/home"},
-	{"broker/internal/metadata", "broker/internal/replication", "broker/internal/group", "broker/internal/txn"},
+	{"broker/internal/metadata", "broker/internal/replication", "broker/internal/group", "broker/internal/txn", "broker/internal/clientload"},
 	{"broker/internal/placement", "broker/internal/registry", "broker/internal/tiering"},
 	{"broker/internal/traffic"},
 	{"broker/internal/loadcheck", "broker/internal/membership", "broker/planner"},
@@ -92,7 +92,7 @@ var decisions = []string{
 	"broker/internal/metadata", "broker/internal/placement", "broker/internal/operation", "broker/internal/verify",
 	"broker/internal/replication", "broker/internal/group", "broker/internal/share", "broker/internal/txn", "scenarios/internal/verdict",
 	"broker/internal/model", "broker/internal/refusal", "broker/internal/record", "broker/internal/access",
-	"broker/internal/loadcheck", "internal/leaf/room",
+	"broker/internal/loadcheck", "broker/internal/clientload", "internal/leaf/room",
 	"broker/planner", "broker/internal/membership", "scenarios/internal/effect", "broker/internal/registry",
 	"broker/internal/tiering", "broker/internal/admission", "broker/internal/bandwidth", "broker/internal/placement/home", "broker/internal/traffic",
 }

@@ -8,6 +8,7 @@
 //	doc.go          this page
 //	process*.go     process groups, sessions, signals and the shell
 //	cache*.go       the page cache, and what files cost the disk
+//	cpu*.go         the processor time that this process has used, and could get
 //	crash*.go       how a crash ends the process
 //	inspect*.go     when a process started, and whether it is stopped
 //	waits*.go       how long threads have waited for a processor

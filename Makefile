@@ -73,13 +73,12 @@ test: ## all tests, the long ones too
 
 .PHONY: race
 race: ## all tests with the race detector, or those of PACKAGES; PART=2/3 takes a third of the packages (needs a C compiler)
-	race=$$(./cmd/internal/race-flags.sh) && CGO_ENABLED=1 ./cmd/internal/test.sh all $$race -timeout 40m -p 2
+	CGO_ENABLED=1 ./cmd/internal/test.sh all -race -timeout 40m -p 2
 
 .PHONY: race-core
 race-core: ## the race detector on the quick tests of replication, the quorum and the coordinators (needs a C compiler)
-	race=$$(./cmd/internal/race-flags.sh) && \
-	  CGO_ENABLED=1 PACKAGES='$(addprefix ./broker/internal/,dataplane replica peer quorum group/coordinator txn/coordinator)' \
-	  ./cmd/internal/test.sh quick $$race -p 2
+	CGO_ENABLED=1 PACKAGES='$(addprefix ./broker/internal/,dataplane replica peer quorum group/coordinator txn/coordinator)' \
+	  ./cmd/internal/test.sh quick -race -p 2
 
 .PHONY: deep
 deep: ## every slice of .ci/deep: hours of simulations, scenarios, clients, fuzzing, mutants and the race detector (needs root)
@@ -282,7 +281,7 @@ kafka-contract: ## Apache Kafka 3.9, 4.1 and 4.4 answer as the model of ister ka
 	go test -tags jvm -count=1 -timeout 30m -v -run 'KafkaAnswersAsRecorded/$(ONLY)' ./admin/kafkaops $(if $(REWRITE),-rewrite)
 
 .PHONY: clients
-clients: build ## the examples for Rust and Node.js, as their skills say (needs Cargo, librdkafka, Node.js 24 or micromamba)
+clients: build ## the examples for Rust and Node.js, as their skills say (needs Cargo, librdkafka, Node.js 26)
 	./clients/try.sh bin/ister
 
 .PHONY: client-move

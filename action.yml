@@ -76,7 +76,7 @@ runs:
     - if: steps.find.outputs.ister == ''
       uses: actions/setup-go@v6
       with:
-        go-version: 1.26.x
+        go-version: 1.27.x
         check-latest: true
         cache: false
     - id: prepare

@@ -27,17 +27,13 @@ install_needed() {
   missing=()
 }
 
-# conda-forge has a binary, which saves minutes of compiling.
+# It is compiled here, since it reads no source of a newer Go than its own.
 need_golangci_lint() {
-  local version=2.12.2
-  command -v golangci-lint >/dev/null && return
+  local version=2.16.0
+  golangci-lint version --short 2>/dev/null | grep -qx "$version" && return
   echo "installing golangci-lint $version"
-  if command -v micromamba >/dev/null && micromamba create -q -y -p "$tools/lint" -c conda-forge "golangci-lint=$version"; then
-    mkdir -p "$tools/bin"
-    ln -sf "$tools/lint/bin/golangci-lint" "$tools/bin/"
-  else
-    GOBIN=$tools/bin go install "github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v$version"
-  fi
+  GOBIN=$tools/bin go install "github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v$version"
+  PATH=$tools/bin:$PATH
 }
 
 # A real S3 server for tests. That of Debian is too old to serve.
@@ -54,15 +50,9 @@ need_rust_example() {
   install_needed
 }
 
-# The Node.js of Debian is too old for the client library, so conda-forge's is put first on the PATH.
 need_node_example() {
-  local recent='const [a, b] = process.versions.node.split(".").map(Number), v = 100 * a + b
-    process.exit(v >= 2406 || (a == 22 && b >= 22) ? 0 : 1)'
-  if ! node -e "$recent" 2>/dev/null; then
-    [ -x "$tools/node/bin/node" ] || micromamba create -q -y -p "$tools/node" -c conda-forge nodejs=24 ||
-      { echo 'clients/node needs Node.js 22.22, or 24.6 or newer: install it, or micromamba' >&2; return 1; }
-    PATH=$tools/node/bin:$PATH
-  fi
+  node -e 'process.exit(parseInt(process.versions.node) >= 26 ? 0 : 1)' 2>/dev/null ||
+    { echo 'clients/node needs Node.js 26 or newer: install it' >&2; return 1; }
   [ clients/node/node_modules/.package-lock.json -nt clients/node/package-lock.json ] ||
     npm --prefix clients/node ci --ignore-scripts --loglevel=error
 }

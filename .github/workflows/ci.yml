@@ -42,7 +42,7 @@ jobs:
           go-version-file: go.mod
       - uses: actions/setup-node@v6
         with:
-          node-version: 24
+          node-version: 26
       - run: make lint promises
   vulnerabilities:
     runs-on: ubuntu-latest
@@ -51,7 +51,7 @@ jobs:
       - uses: actions/checkout@v6
       - uses: actions/setup-go@v6
         with:
-          go-version: 1.26.x # as the release is built with
+          go-version: 1.27.x # as the release is built with
           check-latest: true
       - run: make vuln
   race:

@@ -26,11 +26,11 @@ jobs:
       - uses: actions/setup-go@v6
         with:
           # The newest patch. go.mod names the oldest Go that can build Ister, which lacks later security fixes.
-          go-version: 1.26.x
+          go-version: 1.27.x
           check-latest: true
           cache: false # What is released is compiled from source, and not taken from another job.
       - uses: actions/setup-java@v5
-        with: {distribution: temurin, java-version: 17}
+        with: {distribution: temurin, java-version: 25}
       - run: make vuln check check-long promises
       # The kinds are named, so that none is left out for lack of a tool.
       - run: make dist VERSION="${TAG#v}" PACKAGES='archive sbom image deb rpm wheel npm jar mcp'
@@ -49,7 +49,7 @@ jobs:
       - uses: actions/download-artifact@v6
         with: {name: dist, path: dist}
       - uses: actions/setup-node@v6
-        with: {node-version: 24}
+        with: {node-version: 26}
       - name: kcat, for the skill that is typed by hand
         run: |
           if [ "$RUNNER_OS" = macOS ]; then brew install kcat; else sudo apt-get update && sudo apt-get install -y kcat; fi
@@ -95,9 +95,9 @@ jobs:
     steps:
       - uses: actions/download-artifact@v6
         with: {name: dist}
-      # npm logs in by the job's OIDC token. That needs npm 11.5.1, which the newest Node.js 24 has.
+      # npm logs in by the job's OIDC token. That needs npm 11.5.1, which the newest Node.js 26 has.
       - uses: actions/setup-node@v6
-        with: {node-version: 24, check-latest: true}
+        with: {node-version: 26, check-latest: true}
       - name: The binaries, and then the package that depends on them
         run: |
           [[ $TAG != *-* ]] || channel=next

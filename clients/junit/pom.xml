@@ -4,7 +4,7 @@
   <artifactId>ister-junit</artifactId>
   <version>0.5.0</version>
   <name>ister-junit</name>
-  <description>A Kafka-compatible cluster for JUnit 5 tests, whose brokers can be killed and cut off</description>
+  <description>A Kafka-compatible cluster for JUnit tests, whose brokers can be killed and cut off</description>
   <url>https://github.com/ister-mq/ister</url>
   <licenses>
     <license>
@@ -22,20 +22,20 @@
     <url>https://github.com/ister-mq/ister</url>
   </scm>
   <properties>
-    <maven.compiler.release>11</maven.compiler.release>
+    <maven.compiler.release>25</maven.compiler.release>
     <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>
   </properties>
   <dependencies>
     <dependency>
       <groupId>org.junit.jupiter</groupId>
       <artifactId>junit-jupiter-api</artifactId>
-      <version>5.13.4</version>
+      <version>6.1.3</version>
       <scope>provided</scope>
     </dependency>
     <dependency>
       <groupId>com.fasterxml.jackson.core</groupId>
       <artifactId>jackson-databind</artifactId>
-      <version>2.19.2</version>
+      <version>2.23.1</version>
     </dependency>
     <dependency>
       <groupId>org.apache.kafka</groupId>
@@ -54,23 +54,23 @@
     <plugins>
       <plugin>
         <artifactId>maven-compiler-plugin</artifactId>
-        <version>3.13.0</version>
+        <version>3.16.0</version>
       </plugin>
       <plugin>
         <artifactId>maven-surefire-plugin</artifactId>
-        <version>3.5.3</version>
+        <version>3.7.0</version>
       </plugin>
       <plugin>
         <artifactId>maven-jar-plugin</artifactId>
-        <version>3.4.2</version>
+        <version>3.5.1</version>
       </plugin>
       <plugin>
         <artifactId>maven-source-plugin</artifactId>
-        <version>3.3.1</version>
+        <version>3.5.0</version>
       </plugin>
       <plugin>
         <artifactId>maven-javadoc-plugin</artifactId>
-        <version>3.11.2</version>
+        <version>3.12.0</version>
         <configuration>
           <doclint>all,-missing</doclint>
           <detectOfflineLinks>false</detectOfflineLinks>

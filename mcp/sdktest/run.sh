@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Tests `ister mcp` with the official TypeScript and Python SDKs: over stdio and HTTP, with a handshake and without.
-# The SDKs are installed on first use. Needs Node.js 20.19 and Python 3.11, or newer.
+# The SDKs are installed on first use. Needs Node.js 26 and Python 3.15, or newer.
 #
 #   mcp/sdktest/run.sh ISTER_BINARY
 set -euo pipefail

@@ -48,9 +48,8 @@ function main() {
   const args = process.argv.slice(2)
   // ISTER_BIN may name this very command, which would then start itself for ever.
   const { ISTER_BIN: override, ...env } = process.env
-  // From Node.js 22.15 on, the binary can take this process's place. That aborts if it fails, so it is left to the
-  // packaged binary.
-  if (!override && process.platform !== 'win32' && process.execve) {
+  // The binary can take this process's place. That aborts if it fails, so it is left to the packaged binary.
+  if (!override && process.platform !== 'win32') {
     fs.accessSync(binary, fs.constants.X_OK)
     process.execve(binary, [binary, ...args], env)
   }

@@ -34,7 +34,7 @@ func main() {
 // The reference is the plain way: the operator is replaced in the text, which is compiled for each mutant.
 func TestASwitchDoesWhatTheEditedSourceDoes(t *testing.T) {
 	root, work := t.TempDir(), t.TempDir()
-	tree := fstest.MapFS{"go.mod": {Data: []byte("module tiny\ngo 1.26\n")}, "main.go": {Data: []byte(program)}}
+	tree := fstest.MapFS{"go.mod": {Data: []byte("module tiny\ngo 1.27\n")}, "main.go": {Data: []byte(program)}}
 	if err := os.CopyFS(root, tree); err != nil {
 		t.Fatal(err)
 	}

@@ -43,7 +43,6 @@ func (c *Coordinator) ReleaseCommits(ctx context.Context, id string) (wasUnbroke
 }
 
 // askEveryPartition fails unless the answers of the coordinators name every partition of the internal topic.
-// It is no method, because Go 1.26 cannot import a method of Coordinator that has the alias question in its signature.
 func askEveryPartition[R any](ctx context.Context, c *Coordinator, q question[R, []int32], r R) error {
 	named, err := statemachine.AskAll(ctx, c.cfg.Control, c.cfg.Peers, c, model.TransactionsTopic, q, r)
 	if err != nil {

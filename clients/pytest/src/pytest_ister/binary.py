@@ -1,7 +1,5 @@
 """Finds the ister binary."""
 
-from __future__ import annotations
-
 import os
 from importlib import metadata
 

@@ -1,14 +1,12 @@
 """A client of `ister dev --control`."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import os
 import subprocess
 import threading
 from collections.abc import Mapping, Sequence
-from typing import IO, Any, cast
+from typing import IO, Any, Self, cast
 
 from .binary import find_binary
 
@@ -116,7 +114,7 @@ class Cluster:
         if errors := self._stop():
             raise IsterError(errors)
 
-    def __enter__(self) -> Cluster:  # noqa: PYI034 (typing.Self needs Python 3.11)
+    def __enter__(self) -> Self:
         return self
 
     def __exit__(self, *_: object) -> None:

@@ -10,7 +10,7 @@ import org.junit.jupiter.api.extension.BeforeEachCallback;
 import org.junit.jupiter.api.extension.ExtensionContext;
 
 /**
- * A Kafka-compatible cluster for JUnit 5 tests, whose brokers have the ids 1, 2 and so on.
+ * A Kafka-compatible cluster for JUnit tests, whose brokers have the ids 1, 2 and so on.
  *
  * <pre>
  * &#64;RegisterExtension

@@ -102,9 +102,9 @@ func plainFlagError(message string) string {
 	switch {
 	case !ok:
 		return message
-	case strings.HasPrefix(cause, "strconv.ParseInt:"):
+	case cause == "must be an integer":
 		return what + " flag: expected a whole number up to 2147483647"
-	case strings.HasPrefix(cause, "strconv.ParseUint:"):
+	case cause == "must be a non-negative integer":
 		return what + " flag: expected a whole number of 0 or more"
 	}
 	return message

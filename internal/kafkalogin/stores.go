@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"crypto"
+	"crypto/sha1"
 	"crypto/x509"
 	"encoding/asn1"
 	"encoding/pem"
@@ -195,16 +196,25 @@ func decodePKCS12(raw []byte, given passwords) (found store, err error) {
 	return found, found.add(key, nil)
 }
 
+// withoutJKSPassword gives a store the checksum of the empty password. The password keys nothing else, so Java reads
+// certificates without it.
+func withoutJKSPassword(raw []byte) []byte {
+	const salt = "Mighty Aphrodite" // of the format
+	body := raw[:max(0, len(raw)-sha1.Size)]
+	checksum := sha1.Sum(append([]byte(salt), body...))
+	return append(bytes.Clone(body), checksum[:]...)
+}
+
 func decodeJKS(raw []byte, given passwords) (found store, err error) {
 	jks := keystore.New(keystore.WithOrderedAliases())
-	// The password only keys a checksum at the end. As in Java, certificates can be read without it.
+	if given.store == "" {
+		raw = withoutJKSPassword(raw)
+	}
 	if err := jks.Load(bytes.NewReader(raw), []byte(given.store)); err != nil {
-		if !strings.Contains(err.Error(), "invalid digest") {
-			return store{}, fmt.Errorf("the JKS store is damaged: %w", err)
-		}
-		if given.store != "" {
+		if strings.Contains(err.Error(), "invalid digest") {
 			return store{}, errStorePassword
 		}
+		return store{}, fmt.Errorf("the JKS store is damaged: %w", err)
 	}
 	for _, alias := range jks.Aliases() {
 		chain, _ := jks.GetPrivateKeyEntryCertificateChain(alias)

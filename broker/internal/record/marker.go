@@ -78,8 +78,12 @@ func HideEndOfGap(answer []byte, from model.Offset) []byte {
 	if err != nil || size != len(answer) || !h.IsControl() || h.ProducerID != model.NoProducer {
 		return answer
 	}
-	b := BuildEndOfGap(from-1, h.LeaderEpoch)
-	binary.BigEndian.PutUint32(b[atLastOffsetDelta:], uint32(min(h.LastOffset()-from+1, GapMax-1)))
+	// The batch itself begins at the offset of the fetch, since clients refuse one that begins below 0.
+	b := BuildEndOfGap(from, h.LeaderEpoch)
+	binary.BigEndian.PutUint32(b[atLastOffsetDelta:], uint32(min(h.LastOffset()-from, GapMax-1)))
+	_, lengthBytes := binary.Varint(b[HeaderSize:])
+	const attributesAndTimestamp = 2 // bytes, in the first record of a batch
+	binary.PutVarint(b[HeaderSize+lengthBytes+attributesAndTimestamp:], -1)
 	Seal(b)
 	return b
 }

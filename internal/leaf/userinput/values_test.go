@@ -141,10 +141,13 @@ func TestAdoptedFlagsReadValuesAsThisPackageDoes(t *testing.T) {
 	wait := root.PersistentFlags().Duration("wait", 0, "")
 	count, ratio := child.Flags().Int32("count", 0, ""), child.Flags().Float64("ratio", 0, "")
 	force, ids := child.Flags().Bool("force", true, ""), child.Flags().Int32Slice("ids", nil, "")
-	help := root.PersistentFlags().FlagUsages() + child.Flags().FlagUsages()
+	words := func() string {
+		return strings.Join(strings.Fields(root.PersistentFlags().FlagUsages()+child.Flags().FlagUsages()), " ")
+	}
+	help := strings.ReplaceAll(words(), "[=true|false]", "")
 	AdoptFlags(root)
 	AdoptFlags(root)
-	if got := root.PersistentFlags().FlagUsages() + child.Flags().FlagUsages(); got != help {
+	if got := words(); got != help {
 		t.Errorf("the help changed from\n%s\nto\n%s", help, got)
 	}
 	err := child.ParseFlags(strings.Fields("--wait 1d --count 010 --ratio 0.5 --force=No --ids 010,2 --ids 3"))

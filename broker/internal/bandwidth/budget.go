@@ -18,8 +18,9 @@ type Budget struct {
 	offers         map[model.NodeID]*offer // of those to whom it copies
 
 	tickedAt, writersUntil time.Time
-	// saturatedFor is how long producers have been held back. Time beside moves adds nothing, since the moves
-	// may be the cause.
+	isSaturated            bool // as of the latest tick
+	// saturatedFor is how long this broker or a peer has held producers back. Time beside moves adds nothing, since the
+	// moves may be the cause.
 	saturatedFor time.Duration
 	saturatedAt  time.Time
 	lateness     time.Duration // of ticks, as a moving mean
@@ -110,13 +111,15 @@ func (b *Budget) outgoing(now time.Time, took time.Duration, f Facts) work {
 		isMoving = isMoving || flow.Class == Move
 		w.batch = max(w.batch, flow.batch)
 	}
-	if f.IsSaturated {
+	b.isSaturated = f.IsSaturated
+	isSaturated := f.IsSaturated || b.hasSaturatedPeer(now)
+	if isSaturated {
 		b.saturatedAt = now
 	}
 	switch {
 	case now.Sub(b.saturatedAt) > saturationKept:
 		b.saturatedFor = 0
-	case f.IsSaturated && !isMoving:
+	case isSaturated && !isMoving:
 		b.saturatedFor += took
 	}
 	w.isRelief = isMoving && b.saturatedFor >= lasting

@@ -158,3 +158,22 @@ func TestReplayRightAfterABulkLoadDoesNotWaitForItsProducers(t *testing.T) {
 		t.Errorf("the producers count for %v more", b.writersUntil.Sub(now))
 	}
 }
+
+func TestMovesAreReliefIfAPeerWasSaturatedBeforeThem(t *testing.T) {
+	for _, wasSaturated := range []bool{true, false} {
+		now := time.Unix(1e9, 0)
+		b, move := NewBudget(now, 0), &Flow{Class: Move}
+		for tick := range 100 {
+			now = now.Add(TickInterval)
+			isMoving := tick >= 50
+			if isMoving {
+				b.Turn(now, move, 0)
+			}
+			b.Probed(now, 2, now, Echo{UnixNanos: now.UnixNano(), IsSaturated: wasSaturated || isMoving})
+			b.Tick(now, Facts{})
+		}
+		if got := b.Demand(now, 2).IsRelief; got != wasSaturated {
+			t.Errorf("saturated before: %t; relief: %t", wasSaturated, got)
+		}
+	}
+}

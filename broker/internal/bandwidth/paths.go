@@ -26,6 +26,8 @@ type Echo struct {
 	// Sent and Received are bytes a second. Each is 0 unless that direction has a queue.
 	Sent     int64 `json:"sent,omitempty"`
 	Received int64 `json:"received,omitempty"`
+	// IsSaturated says that the broker holds its producers back.
+	IsSaturated bool `json:"saturated,omitempty"`
 }
 
 // Echo answers a probe.
@@ -36,7 +38,18 @@ func (b *Budget) Echo(now time.Time) Echo {
 		}
 		return int64(d.carried())
 	}
-	return Echo{UnixNanos: now.UnixNano(), Sent: queued(&b.sent), Received: queued(&b.received)}
+	return Echo{UnixNanos: now.UnixNano(), Sent: queued(&b.sent), Received: queued(&b.received), IsSaturated: b.isSaturated}
+}
+
+// hasSaturatedPeer goes by the latest probes. Producers wait for their slowest broker, so in a saturated cluster the
+// others may never get enough to throttle.
+func (b *Budget) hasSaturatedPeer(now time.Time) bool {
+	for _, p := range b.paths {
+		if p.echo.IsSaturated && now.Sub(p.probedAt) < lasting {
+			return true
+		}
+	}
+	return false
 }
 
 // Probed notes the echo of a probe that left at sent.

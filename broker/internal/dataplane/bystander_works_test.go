@@ -52,6 +52,7 @@ var otherWorkers = map[string]string{
 	"it runs in every kind":                    "run NewFlusher plan",
 	"it ticks during every kind":               "clockLoop awakeLoop watchLoop backlogLoop spareLoop producerLoop",
 	"it runs when the node serves no topic":    "closeLogs stop KeepForked closeAll",
+	"it measures the load, and touches no log": "readLoop measureLoop ask openStreams measure",
 	"it only asks other nodes":                 "noteStalls goneLoop probeFenced tellLeaders askInflow probe",
 	"it only keeps the store's own objects":    "reachLoop tierClockLoop catalogLoop heartbeatLoop writeCatalog",
 	"it only reads the store":                  "AuditStore auditReplicas awaitsAudit checkCopy eachQuery Sample",

@@ -41,12 +41,12 @@ flags+=(-toolexec 'env GOMAXPROCS=1 GOGC=400 GOMEMLIMIT=1GiB' "$@")
 run() {
   [ -n "$1" ] || return 0
   # shellcheck disable=SC2086
-  go test -json "${flags[@]}" "${@:2}" $1 | go run ./cmd/internal/testreport
+  go test -json "${flags[@]}" "${@:2}" $1 | go run ./cmd/internal/testreport -slow "${slow:-0}"
 }
 
 case $which in
   all) run "$packages" ;;
-  quick) run "$other_packages" -skip "$long_names" ;;
+  quick) slow=5s run "$other_packages" -skip "$long_names" ;;
   long)
     status=0
     run "$(grep -xF "$long_packages" <<<"$packages" || true)" || status=$?

@@ -7,20 +7,27 @@ package main
 
 import (
 	"bufio"
+	"cmp"
 	"encoding/json"
+	"flag"
 	"fmt"
 	"io"
 	"log"
 	"os"
+	"path"
 	"slices"
 	"strings"
+	"time"
 )
 
 // lineBytesMax is far above the length of an event, since go test splits long output.
 const lineBytesMax = 16 << 20
 
 // event is a line of `go test -json`. Test is empty if the event is about the whole package.
-type event struct{ Action, Package, Test, Output string }
+type event struct {
+	Action, Package, Test, Output string
+	Elapsed                       float64 // seconds, without the time in which a parallel test waited for its turn
+}
 
 // report holds the events of the packages that still run, and the results of those that have ended.
 type report struct {
@@ -28,18 +35,23 @@ type report struct {
 	tests    map[string]int // by their last action
 	failed   []string       // packages
 	failures strings.Builder
+
+	slowFrom time.Duration // 0: no test is slow
+	slow     []event
 }
 
 func main() {
 	log.SetFlags(0)
-	if err := summarize(os.Stdin, os.Stdout); err != nil {
+	slowFrom := flag.Duration("slow", 0, "name the tests that take this long; that fails nothing, since the machine may be busy")
+	flag.Parse()
+	if err := summarize(os.Stdin, os.Stdout, *slowFrom); err != nil {
 		log.Fatal(err)
 	}
 }
 
 // summarize returns an error unless every package that has begun has passed.
-func summarize(in io.Reader, out io.Writer) error {
-	r := report{running: map[string][]event{}, tests: map[string]int{}}
+func summarize(in io.Reader, out io.Writer, slowFrom time.Duration) error {
+	r := report{running: map[string][]event{}, tests: map[string]int{}, slowFrom: slowFrom}
 	printer := log.New(out, "", 0)
 	lines := bufio.NewScanner(in)
 	lines.Buffer(nil, lineBytesMax)
@@ -58,6 +70,11 @@ func summarize(in io.Reader, out io.Writer) error {
 	}
 	for name := range r.running {
 		r.end(name, true)
+	}
+	slices.SortFunc(r.slow, func(a, b event) int { return cmp.Compare(b.Elapsed, a.Elapsed) })
+	for _, e := range r.slow {
+		printer.Printf("SLOW %3.0fs %s %s: if it waits, run it under testing/synctest; else list it in long-tests.txt",
+			e.Elapsed, path.Base(e.Package), e.Test)
 	}
 	printer.Printf("\n%sDONE %d tests passed, %d skipped, %d failed",
 		&r.failures, r.tests["pass"], r.tests["skip"], r.tests["fail"])
@@ -85,6 +102,10 @@ func (r *report) end(name string, hasFailed bool) (result string) {
 		case isEnd(e.Action):
 			r.tests[e.Action]++
 			isSound[e.Test] = e.Action != "fail"
+			isSubtest := strings.Contains(e.Test, "/")
+			if r.slowFrom > 0 && e.Elapsed >= r.slowFrom.Seconds() && !isSubtest {
+				r.slow = append(r.slow, e)
+			}
 		case e.Output != "" && !isSound[e.Test] && !isProgress(e.Output):
 			kept = append(kept, e.Output)
 		}

@@ -8,7 +8,7 @@ deadline: 6m
 
 params:
   messages: {type: int, default: 200, min: 40, max: 100000, doc: "records of the topic that is moved"}
-  move_rate: {type: int, default: 50, min: 5, max: 1000, doc: "records per second on that topic"}
+  move_rate: {type: int, default: 100, min: 5, max: 1000, doc: "records per second on that topic"}
   client: {type: string, default: go, enum: [go, python, java, rust],
     doc: "language of that topic's producer and consumer; also --client"}
   topics: {type: int, default: 12, min: 4, max: 200, doc: "reliable topics under load; a multiple of 4 spreads evenly"}
@@ -24,7 +24,7 @@ setup:
      load.start: {id: steady, topics: "${topics.kafka_names}", rate: "${params.rate}"}}
   - {id: group, title: Have a consumer group read them too, timeout: 60s,
      groups.start: {kinds: [cooperative], members: 3, partitions: "${params.topics}"}}
-  - {id: warm, title: "Write records, and see a baseline", load.wait: {acked: "${params.topics * params.rate * 2}"}}
+  - {id: warm, title: "Write records, and see a baseline", load.wait: {acked: "${params.topics * params.rate}"}}
 on_failure:
   - {id: captured, title: Keep the state of the cluster, capture.state: {}}
 

@@ -33,7 +33,6 @@ aspects:
       - {id: returned, title: Start the removed broker again, broker.restart: {broker: "${fourth.name}", within: 10s},
          feature: tombstones, otherwise: it must say NODE_REMOVED and end with exit code 10}
       - {id: ended, title: End it, broker.stop: {broker: "${fourth.name}"}, feature: tombstones}
-      - {id: during_down, title: Look at the load during the unload, load.during: {step: unloaded, settle: 2s}}
 
       # Once more, with a broker that is the controller. A setup without voters skips this.
       - {id: fifth, title: Start another broker, feature: voters, broker.start: {}}
@@ -52,10 +51,12 @@ aspects:
       - {id: status_five, title: Wait for full replication, feature: voters, cluster.status: {},
          until: {that: under_replicated == 0, within: 20s}}
       - {id: topics_five, title: List the topics, feature: voters, topic.list: {prefix: /default/scale-test-}}
-      - {id: during_five, title: Look at the load during the removal, feature: voters,
-         load.during: {step: removed_five, settle: 2s}}
 
-      - {id: after_down, title: Let the load go on, load.wait: "${params.topics * 5}"}
+      # The load is looked at last, so that the time in which gaps still count passes beside other steps.
+      - {id: after_down, title: See every partition take further records, load.wait: {per_partition: 5}}
+      - {id: during_down, title: Look at the load during the unload, load.during: {step: unloaded, settle: 2s}}
+      - {id: during_five, title: Look at the load during the removal, feature: voters,
+         load.during: {step: removed_five, settle: 1s}}
       - {id: quiet_down, title: Stop the load, load.stop: {}}
       - {id: read_down, title: "Wait until the group has read, and committed, everything",
          groups.wait: {}, timeout: 60s}

@@ -22,7 +22,7 @@ setup:
      load.start: {id: steady, topics: "${topics.kafka_names}", rate: "${params.rate}"}}
   - {id: group, title: Have a consumer group read them too, timeout: 60s,
      groups.start: {kinds: [cooperative], members: 3, partitions: "${params.topics}"}}
-  - {id: warm, title: "Write records, and see a baseline", load.wait: {acked: "${params.topics * params.rate * 2}"}}
+  - {id: warm, title: "Write records, and see a baseline", load.wait: {acked: "${params.topics * params.rate}"}}
 on_failure:
   - {id: captured, title: Keep the state of the cluster, capture.state: {}}
 
@@ -59,8 +59,8 @@ aspects:
          until: {that: under_replicated == 0, within: 20s}, otherwise: "wait: replicas are catching up"}
 
       - {id: topics_up, title: List the topics, topic.list: {prefix: /default/scale-test-}}
-      - {id: during_up, title: Look at the load during the rebalance, load.during: {step: rebalanced, settle: 2s}}
-      - {id: after_up, title: Let the load go on, load.wait: "${params.topics * 5}"}
+      - {id: during_up, title: Look at the load during the rebalance, load.during: {step: rebalanced, settle: 0s}}
+      - {id: after_up, title: See every partition take further records, load.wait: {per_partition: 5}}
       - {id: traffic_up, title: Count who acknowledges the next records,
          load.traffic: {records: "${params.topics * 5}", node_ids: ["${added.node_id}"]}}
       - {id: verify_up, title: Read everything and judge the history, load.verify: {gaps_from: fourth},

@@ -189,7 +189,7 @@ func (term *controllerTerm) passGates(ctx context.Context, node model.NodeID) er
 		switch {
 		case len(shut) == 0:
 			return nil
-		case time.Since(began) > gatesWait || sleep.For(ctx, term.plane.timing.Heartbeat) != nil:
+		case time.Since(began) > gatesWait || sleep.For(ctx, term.plane.timing.Heartbeat/lookEvery) != nil:
 			return refusal.Blocked(node, "", shut)
 		}
 	}

@@ -220,8 +220,9 @@ func (g *Group) committed(name string, request *kmsg.OffsetCommitRequest, respon
 }
 
 // Settled waits until every partition has one reader, each member reads some, and that
-// has been so for a while. A share group has settled when it is given records.
-func (g *Group) Settled(ctx context.Context, partitions int, quiet time.Duration) error {
+// has been so for a while. A new group has settled at once if its partitions are spread evenly,
+// and a share group when it is given records.
+func (g *Group) Settled(ctx context.Context, partitions int, quiet time.Duration, isNew bool) error {
 	g.discover()
 	if g.kind == Share {
 		return g.await(ctx, func() string {
@@ -232,17 +233,19 @@ func (g *Group) Settled(ctx context.Context, partitions int, quiet time.Duration
 		})
 	}
 	return g.await(ctx, func() string {
-		count := 0
+		count, isEven := 0, true
 		for i := range g.size {
 			n := len(g.assigned[fmt.Sprintf("%s-%d", g.id, i+1)])
 			if n == 0 && g.size <= partitions {
 				return fmt.Sprintf("member %d reads nothing", i+1)
 			}
 			count += n
+			isEven = isEven && n >= max(1, partitions/g.size) && n <= (partitions+g.size-1)/g.size
 		}
 		switch {
 		case count != partitions:
 			return fmt.Sprintf("%d of %d partitions are read", count, partitions)
+		case isNew && isEven:
 		case g.recorder.Now()-g.changes[len(g.changes)-1] < int64(quiet):
 			return "partitions were given to members a moment ago"
 		}

@@ -70,4 +70,6 @@ func (r *Rebalance) Revoking(ctx context.Context) error {
 }
 
 // Stable waits until every partition has one owner again, and every member has a partition.
-func (r *Rebalance) Stable(ctx context.Context) error { return r.group.Settled(ctx, r.partitions, 0) }
+func (r *Rebalance) Stable(ctx context.Context) error {
+	return r.group.Settled(ctx, r.partitions, 0, false)
+}

@@ -54,12 +54,9 @@ func Obstacles(s *spec.Scenario, aspects []string, until string, setup setups.Se
 // lastOf is the last step, in file order, that runs when a run ends after until.
 func lastOf(s *spec.Scenario, until string) string {
 	last, outer := until, s.Outer(until)
-	if until == "" {
-		return ""
-	}
-	for _, step := range s.AllSteps() {
-		if s.Outer(step.ID) == outer {
-			last = step.ID
+	for _, step := range s.Everything() {
+		if inner := spec.Flatten([]*spec.Step{step}); step.ID == outer && len(inner) > 0 {
+			last = inner[len(inner)-1].ID
 		}
 	}
 	return last

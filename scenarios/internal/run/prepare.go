@@ -81,7 +81,9 @@ func (e *engine) prepare(ctx context.Context) bool {
 	}
 	config := verb.Config{
 		RunID: e.record.ID, Seed: e.options.Seed, Dir: e.dir, Brokers: s.Brokers, Topics: e.plannedTopics(), Cluster: cluster, Recorder: recorder, TLS: secure, Token: token,
-		SlowsStore:    slices.ContainsFunc(s.AllSteps(), func(step *spec.Step) bool { return step.Use == "store.slow" }),
+		SlowsStore:    uses(s, "store.slow"),
+		StartsGroups:  uses(s, "groups.start"),
+		MayFold:       verb.MayFold(s.AllSteps()),
 		UpgradeBinary: e.options.UpgradeBinary, Versions: e.record.Versions,
 		Say: func(text string) { e.log.Add(runfile.Event{Kind: runfile.StepSays, Text: text}) },
 	}
@@ -160,4 +162,8 @@ func (e *engine) unfit(err error) bool {
 		Evidence: []string{filepath.Join(e.dir, runfile.EventsFile)},
 	})
 	return false
+}
+
+func uses(s *spec.Scenario, verb string) bool {
+	return slices.ContainsFunc(s.AllSteps(), func(step *spec.Step) bool { return step.Use == verb })
 }

@@ -39,7 +39,10 @@ func (r *reader) cluster(node *yaml.Node, s *Scenario, scope *stepScope) {
 			s.Brokers = max(1, int(n))
 		}
 	} else {
-		s.Brokers = r.count(brokers, max(brokersDefault, len(oneOrMore(m["racks"]))))
+		s.Brokers = r.count(brokers, max(brokersDefault, len(oneOrMore(m["racks"]))), brokersMax)
+	}
+	if s.Brokers > brokersMax {
+		r.problem(node, RuleValue, fmt.Sprintf("the cluster has %d brokers, at most %d", s.Brokers, brokersMax), "")
 	}
 	s.TLS = r.word(m["tls"], []string{"true", "false"}) == "true"
 	links := r.word(m["links"], []string{"true", "false"})

@@ -136,7 +136,7 @@ func (r *reader) until(node *yaml.Node, s *Step, scope *stepScope) *Until {
 		node = withDefault(nil, "that", node)
 	}
 	m := r.members(node, "until", untilKeys...)
-	u := &Until{Every: r.duration(m["every"], untilEveryDefault), Stable: r.count(m["stable"], 1),
+	u := &Until{Every: r.duration(m["every"], untilEveryDefault), Stable: r.count(m["stable"], 1, stableMax),
 		Patient: m["that"] != nil}
 	within := untilWithinDefault
 	if u.Patient { // It ends just before the step's timeout, and so can tell its last look.

@@ -23,6 +23,7 @@
 //	include.go     groups of steps in files of their own
 //	inputs.go      the inputs of a step, and their defaults
 //	keys.go        the keys and words of the format
+//	limits.go      how large a file may be
 //	loop.go        repeat and each
 //	meanwhile.go   steps that run beside another, and the guard that they overlapped
 //	nodes.go       reading YAML nodes, and noting problems

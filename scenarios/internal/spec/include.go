@@ -13,12 +13,6 @@ import (
 	"gopkg.in/yaml.v3"
 )
 
-// Bounds on what includes add to a scenario. A few files that include each other twice stand for billions of steps.
-const (
-	includesMax = 500
-	stepsMax    = 5000
-)
-
 // include reads the steps of another file. They see the steps before them, and have parameters of their own.
 func (r *reader) include(node *yaml.Node, scope *stepScope) []*Step {
 	m := r.members(node, "include", includeKeys...)
@@ -74,8 +68,8 @@ func (r *reader) open(node *yaml.Node, including []string) (file string, source 
 		return refuse("cannot include "+Named(name), "name a .yaml file by its path from this file, without expressions")
 	case slices.Contains(chain, file):
 		return refuse(name+" includes itself: "+strings.Join(append(chain[slices.Index(chain, file):], file), ", "), "")
-	case r.includes > includesMax || len(r.steps) > stepsMax:
-		return refuse(fmt.Sprintf("more than %d includes or %d steps", includesMax, stepsMax), "use a loop")
+	case r.includes > includesMax:
+		return refuse(fmt.Sprintf("more than %d includes", includesMax), "use a loop")
 	case r.sources.File == nil:
 		return refuse("this scenario is no file, so it can include none", "write the steps here")
 	}

@@ -53,8 +53,8 @@ func (r *reader) inputs(s *Step, given map[string]*yaml.Node, stepNode *yaml.Nod
 
 func (r *reader) input(s *Step, f Field, node *yaml.Node, scope *stepScope) {
 	if f.Type.Kind == KindStep && node.Kind == yaml.ScalarNode {
-		step, visible := scope.visible[node.Value]
-		if !visible {
+		step := scope.step(node.Value)
+		if step == nil {
 			r.problem(node, RuleReference, fmt.Sprintf("%s is not an earlier step", node.Value), Suggest(node.Value, scope.steps()))
 			return
 		}

@@ -18,11 +18,24 @@ import (
 )
 
 func (r *reader) problem(node *yaml.Node, rule Rule, message, hint string) {
+	r.note(r.problemOf(node, rule, message, hint))
+}
+
+func (r *reader) problemOf(node *yaml.Node, rule Rule, message, hint string) Problem {
 	p := Problem{File: r.file, Line: 1, Column: 1, Rule: rule, Message: message, Hint: hint}
 	if node != nil {
 		p.Line, p.Column = node.Line, node.Column
 	}
-	if !slices.Contains(r.problems, p) { // A file that is included twice has its mistakes once.
+	return p
+}
+
+func (r *reader) note(p Problem) {
+	switch {
+	case r.hasGivenUp, slices.Contains(r.problems, p): // A file that is included twice has its mistakes once.
+	case len(r.problems) == ProblemsMax:
+		r.giveUp(&yaml.Node{Line: p.Line, Column: p.Column}, fmt.Sprintf("more than %d problems", ProblemsMax),
+			"mend these first")
+	default:
 		r.problems = append(r.problems, p)
 	}
 }
@@ -36,7 +49,7 @@ func (r *reader) document(source []byte) *yaml.Node {
 		// YAML may notice an operator without quotes only lines later.
 		if at := bareOperator.FindSubmatchIndex(source); at != nil {
 			line := 1 + bytes.Count(source[:at[2]], []byte("\n"))
-			if r.problems[before].Line >= line-1 {
+			if len(r.problems) > before && r.problems[before].Line >= line-1 {
 				r.problems = r.problems[:before]
 			}
 			r.problem(&yaml.Node{Line: line, Column: 1}, RuleYAML, "YAML does not read this operator as text", quoteOperator)
@@ -52,8 +65,9 @@ func (r *reader) document(source []byte) *yaml.Node {
 		return nil
 	}
 	before := len(r.problems)
+	r.refuseSize(root)
 	r.refuseTags(root)
-	if len(r.problems) > before {
+	if len(r.problems) > before || r.hasGivenUp {
 		return nil
 	}
 	return root
@@ -186,13 +200,17 @@ func (r *reader) duration(node *yaml.Node, fallback time.Duration) time.Duration
 	return value.(time.Duration)
 }
 
-func (r *reader) count(node *yaml.Node, fallback int) int {
+func (r *reader) count(node *yaml.Node, fallback, most int) int {
 	if node == nil {
 		return fallback
 	}
 	n, err := userinput.Int(node.Value)
 	if err != nil || n < 1 {
 		r.problem(node, RuleValue, fmt.Sprintf("%q is not a whole number above zero", node.Value), "")
+		return fallback
+	}
+	if n > int64(most) {
+		r.problem(node, RuleValue, fmt.Sprintf("%d is above the limit of %d", n, most), "")
 		return fallback
 	}
 	return int(n)

@@ -49,7 +49,7 @@ func ParseIncluding(file string, source []byte, verbs Verbs, sources Sources) (*
 	r := &reader{
 		file: file, top: file, verbs: verbs, sources: sources,
 		steps: map[string]*Step{}, homes: map[string]string{}, included: map[string][]byte{},
-		relatives: map[string]string{},
+		relatives: map[string]string{}, numbered: map[string]int{},
 	}
 	root := r.document(source)
 	if root == nil {
@@ -73,6 +73,8 @@ type reader struct {
 	problems Problems
 	slips    Problems // which only lint refuses
 	params   Type
+	// hasGivenUp says that the file is past a limit. Nothing more is read, and no further problem is noted.
+	hasGivenUp bool
 
 	refusesLinks bool                  // the cluster section has links: false
 	startInputs  map[string]*yaml.Node // what the cluster section gives to each start of the cluster
@@ -81,6 +83,8 @@ type reader struct {
 	steps   map[string]*Step  // every step by id
 	homes   map[string]string // the part of the file that each is in
 	written map[string]bool   // the ids that the file gives to steps, which no other step may take
+	// numbered has the highest number that freeID has put after each base.
+	numbered map[string]int
 
 	sources   Sources
 	included  map[string][]byte
@@ -227,7 +231,9 @@ func (r *reader) aspect(entry listedAspect, s *Scenario, base *stepScope) *Aspec
 			continue
 		}
 		a.Needs = append(a.Needs, id)
-		for _, stage := range s.Stages([]string{id}) {
+	}
+	if len(a.Needs) > 0 {
+		for _, stage := range s.Stages(a.Needs) {
 			scope.add(stage.Aspect.Steps)
 		}
 	}

@@ -40,7 +40,7 @@ func Schema(verbs Verbs) ([]byte, error) {
 		"setups":      object{"type": "array", "minItems": 1, "items": object{"enum": Setups}, "description": "the setups that it runs on; the first is the default"},
 		"deadline":    duration(deadlineDefault, "bound on the whole run, cleanup excluded"),
 		"cluster": mapping(clusterKeys, object{
-			"brokers":  object{"anyOf": []object{count("a number"), expressionSchema()}, "default": brokersDefault, "description": "brokers that form the cluster"},
+			"brokers":  object{"anyOf": []object{count("a number"), expressionSchema()}, "default": brokersDefault, "description": "brokers that form the cluster, at most 256"},
 			"racks":    inputSchema(Field{Type: listType(stringType), Doc: "the rack of each broker"}),
 			"settings": inputSchema(Field{Type: Type{Kind: KindMap}, Doc: "settings of every broker, by name"}),
 			"tls":      object{"enum": []any{true, false, "true", "false"}, "default": false, "description": "brokers and clients speak TLS on every port, as with --secure"},

@@ -14,7 +14,8 @@ type Values map[string]any
 // stepScope is one place in a file: what names stand for there, and what it is inside of.
 type stepScope struct {
 	reader  *reader
-	visible map[string]*Step   // the steps that ran before, by their names here
+	visible map[string]*Step   // the steps that ran before, by their names here, without those of outer
+	outer   *stepScope         // of which this is a clone, or nil
 	names   map[string]binding // the items of loops, and in an included file "params"
 	self    *Step              // whose outputs go by their bare names, in its `until` and `expect`
 
@@ -38,10 +39,23 @@ type binding struct {
 	given string // what the file says that it is, if it is an item or a parameter of an included file
 }
 
+// clone is a scope whose further steps sc does not see. It is valid until sc gets further steps.
 func (sc *stepScope) clone() *stepScope {
 	out := *sc
-	out.visible, out.running = maps.Clone(sc.visible), slices.Clone(sc.running)
+	out.outer = sc
+	out.visible = map[string]*Step{}
+	out.running = slices.Clone(sc.running)
 	return &out
+}
+
+// step is the one that ran before and has this name here, or nil.
+func (sc *stepScope) step(name string) *Step {
+	for ; sc != nil; sc = sc.outer {
+		if step := sc.visible[name]; step != nil {
+			return step
+		}
+	}
+	return nil
 }
 
 // aftermath is the scope of steps that run after the verdict.
@@ -80,7 +94,13 @@ func (sc *stepScope) add(steps []*Step) {
 }
 
 // steps lists the ids of the steps that ran before, sorted.
-func (sc *stepScope) steps() []string { return slices.Sorted(maps.Keys(sc.visible)) }
+func (sc *stepScope) steps() (ids []string) {
+	for ; sc != nil; sc = sc.outer {
+		ids = slices.AppendSeq(ids, maps.Keys(sc.visible))
+	}
+	slices.Sort(ids)
+	return slices.Compact(ids)
+}
 
 // RunType is the type of the root "run".
 var RunType = Type{Kind: KindObject, Fields: []Field{
@@ -133,13 +153,16 @@ func (sc *stepScope) resolve(name string) (binding, error) {
 	case "run":
 		return rootBinding(name, RunType), nil
 	}
-	if step, ok := sc.visible[name]; ok {
+	if step := sc.step(name); step != nil {
 		return rootBinding(step.ID, step.Verb.Outputs), nil
 	}
 	return binding{}, sc.unknown(name)
 }
 
 func (sc *stepScope) unknown(name string) error {
+	if sc.reader.hasGivenUp {
+		return fmt.Errorf("nothing here is called %s", name)
+	}
 	if slices.Contains(sc.running, name) {
 		return fmt.Errorf("step %s still runs here and has no outputs yet: read them in a step after it", name)
 	}
@@ -167,7 +190,7 @@ func (sc *stepScope) unknown(name string) error {
 // whereIs says how to read a name that is an output of some step, or which outputs there are.
 func (sc *stepScope) whereIs(name string) string {
 	for _, id := range sc.steps() {
-		if _, ok := sc.visible[id].Verb.Outputs.Field(name); ok {
+		if _, ok := sc.step(id).Verb.Outputs.Field(name); ok {
 			return didYouMean + id + "." + name + "?"
 		}
 	}

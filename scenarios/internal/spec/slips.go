@@ -163,7 +163,7 @@ func (r *reader) noteSlips(metric *Template, slips []slip) {
 		p := Problem{
 			File: r.file, Line: metric.line, Column: metric.column, Rule: RuleVacuous, Message: s.message, Hint: s.hint,
 		}
-		if !slices.Contains(r.slips, p) { // A file may be included twice.
+		if len(r.slips) < ProblemsMax && !slices.Contains(r.slips, p) { // A file may be included twice.
 			r.slips = append(r.slips, p)
 		}
 	}

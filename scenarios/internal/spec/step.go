@@ -32,6 +32,12 @@ func (r *reader) block(node *yaml.Node, key string, scope *stepScope) []*Step {
 
 // entry reads one entry of a list of steps. It stands for several if it has a block or includes a file.
 func (r *reader) entry(node *yaml.Node, scope *stepScope) []*Step {
+	if len(r.steps) >= stepsMax {
+		r.giveUp(node, fmt.Sprintf("more than %d steps", stepsMax), "use a loop")
+	}
+	if r.hasGivenUp {
+		return nil
+	}
 	if node.Kind == yaml.ScalarNode && !isNull(node) { // a verb alone
 		null := &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!null", Line: node.Line, Column: node.Column}
 		node = withDefault(nil, node.Value, null)
@@ -168,8 +174,9 @@ func (r *reader) name(s *Step, base string, scope *stepScope) {
 // freeID is base, or base with a number, so that no step has it, also none further down.
 func (r *reader) freeID(base string) string {
 	id := base
-	for n := 2; r.steps[id] != nil || r.written[id]; n++ {
+	for n := max(2, r.numbered[base]); r.steps[id] != nil || r.written[id]; n++ {
 		id = fmt.Sprint(base, "_", n)
+		r.numbered[base] = n
 	}
 	return id
 }
@@ -246,6 +253,5 @@ func (r *reader) checkDeadline(s *Scenario) {
 
 // problemAt notes a problem of a step after its file has been read.
 func (r *reader) problemAt(s *Step, rule Rule, message, hint string) {
-	r.problems = append(r.problems,
-		Problem{File: s.File, Line: s.Line, Column: 1, Rule: rule, Message: message, Hint: hint})
+	r.note(Problem{File: s.File, Line: s.Line, Column: 1, Rule: rule, Message: message, Hint: hint})
 }

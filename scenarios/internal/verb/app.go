@@ -10,7 +10,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/ister-mq/ister/internal/runfile"
@@ -228,24 +227,6 @@ func appStart(ctx context.Context, env *TrafficEnv, in AppStart) (appStartOutput
 		out.Summary += ", idempotent producer"
 	}
 	return out, nil
-}
-
-// shortenInitialRebalance spares each run up to 6 s in which a new group would only wait for more members.
-func shortenInitialRebalance(ctx context.Context, env *ClusterEnv) error {
-	const setting = "group.initial.rebalance.delay.ms"
-	admin, err := env.kafkaAdmin()
-	if err != nil {
-		return err
-	}
-	defer admin.Close()
-	responses, err := admin.AlterBrokerConfigs(ctx, []kadm.AlterConfig{{Name: setting, Value: new("400")}})
-	for _, response := range responses {
-		err = errors.Join(err, response.Err)
-	}
-	if err != nil {
-		return fmt.Errorf("set %s: %w", setting, err)
-	}
-	return nil
 }
 
 func hostOf(env *ClusterEnv) (app.Host, error) {

@@ -23,7 +23,7 @@ type none struct{}
 
 type startInputs struct {
 	Brokers int64 `json:"brokers" default:"0" min:"0" max:"48" doc:"how many brokers; 0: as many as the scenario's cluster says"`
-	Least   int64 `json:"least" default:"0" min:"0" doc:"fewest brokers that an attached cluster must have; 0: as many as the scenario starts"`
+	Least   int64 `json:"least" default:"0" min:"0" max:"256" doc:"fewest brokers that an attached cluster must have; 0: as many as the scenario starts"`
 
 	Settings map[string]string `json:"settings" doc:"settings of every broker: Kafka's names, such as max.connections, and flags of ister broker without dashes, such as disk-reserve-bytes"`
 	Racks    []string          `json:"racks" doc:"the rack of each broker, in the order of their first start; for further brokers, the list starts over"`
@@ -193,6 +193,11 @@ func clusterStart(ctx context.Context, env *Env, in startInputs) (startOutputs, 
 	}
 	if err := alterSettings(ctx, env.ClusterEnv, "", live); err != nil {
 		return startOutputs{}, err
+	}
+	if env.StartsGroups && !isBorrowed && !env.kafkaOnly() && !setsInitialDelay(in.Settings) {
+		if err := shortenInitialRebalance(ctx, env.ClusterEnv); err != nil {
+			return startOutputs{}, &EnvironmentError{err}
+		}
 	}
 	out := startOutputs{Count: int64(len(brokers)), TookMS: since(start)}
 	if env.kafkaOnly() {

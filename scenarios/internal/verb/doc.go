@@ -71,7 +71,6 @@
 //	kafka.go         topics and brokers of a cluster without the admin API
 //	hand.go          hand.run: a command of the cluster's own tools
 //	hand_traffic.go  how the loads fare, in a file for that command
-//	hand_fold.go     keeps the history short once that command runs
 //	partitions.go    partitions.*: the topics of the cluster's owner, before and after
 //	load.go          load.*: traffic, and its verdict
 //	load_wait.go     load.wait, and the errors that a producer has met
@@ -79,6 +78,7 @@
 //	load_rate.go     load.rate: a spike
 //	load_traffic.go  load.traffic: throughput, and its shares by broker
 //	bandwidth.go     cluster.bandwidth: a limited link for each broker
+//	load_fold.go     keeps the history of a long load short
 //	load_names.go    which load a step means
 //	load_topics.go   the topics of a load, and steps that change them
 //	fill.go          load.fill: much data, quickly
@@ -90,6 +90,7 @@
 //	login.go         the user as whom clients log in
 //	groups.go        groups.*: consumer groups that read a load
 //	queue.go         queue.*: a share group that works through a load
+//	groups_delay.go  how long a new group waits for members
 //	groups_pause.go  groups.pause, groups.resume
 //	groups_rebalance.go groups.rebalance
 //	transactions.go  transactions.*: processors that read a load and write in transactions

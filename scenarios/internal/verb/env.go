@@ -38,6 +38,10 @@ type Config struct {
 	Versions map[string]string
 	// SlowsStore says that a step slows the remote store, which then has to be an S3 server behind a proxy.
 	SlowsStore bool
+	// StartsGroups says that a step starts consumer groups.
+	StartsGroups bool
+	// MayFold lets a long history be folded: see the function of that name.
+	MayFold bool
 	// Say reports progress within a step, in one short line.
 	Say func(string)
 }

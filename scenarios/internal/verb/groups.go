@@ -127,7 +127,7 @@ func groupsStart(ctx context.Context, env *TrafficEnv, in groupsStartInputs) (gr
 		env.mu.Unlock()
 		out.IDs = append(out.IDs, id)
 	}
-	_, err = groupsWait(ctx, env, groupsWaitInputs{Load: in.Load, Partitions: in.Partitions})
+	_, err = waitForGroups(ctx, env, groupsWaitInputs{Load: in.Load, Partitions: in.Partitions}, true)
 	out.TookMS = since(start)
 	return out, err
 }
@@ -164,6 +164,11 @@ func awaitGroups(ctx context.Context, env *TrafficEnv, l *load.Load) {
 const quietFor = time.Second
 
 func groupsWait(ctx context.Context, env *TrafficEnv, in groupsWaitInputs) (groupsWaitOutputs, error) {
+	return waitForGroups(ctx, env, in, false)
+}
+
+// waitForGroups is told whether the groups have just been started, so that no fault can be about to show.
+func waitForGroups(ctx context.Context, env *TrafficEnv, in groupsWaitInputs, areNew bool) (groupsWaitOutputs, error) {
 	groups, err := env.groupsOf(in.Load)
 	if err != nil {
 		return groupsWaitOutputs{}, err
@@ -176,7 +181,7 @@ func groupsWait(ctx context.Context, env *TrafficEnv, in groupsWaitInputs) (grou
 			bootstrap := env.bootstrapFor(g.LoadID())
 			switch {
 			case in.Partitions > 0 && g.Running():
-				errs[i] = g.Settled(ctx, int(in.Partitions), quietFor)
+				errs[i] = g.Settled(ctx, int(in.Partitions), quietFor, areNew)
 			case in.Partitions == 0 && g.IsReading(): // One that a step has paused or stopped would never get there.
 				errs[i] = g.Drained(ctx, bootstrap)
 			}

@@ -73,7 +73,7 @@ func handRun(ctx context.Context, env *Env, in handInputs) (handOutputs, error) 
 		if err != nil {
 			return out, err
 		}
-		owned[folding](env.ClusterEnv).start(env.Recorder, l, in.FoldEvery)
+		owned[folding](env.ClusterEnv).start(env.Recorder, l, foldPlan{since: env.Recorder.Now(), every: in.FoldEvery})
 	}
 	watched, err := watchPartitions(ctx, env.ClusterEnv, in.Topics)
 	if err != nil {

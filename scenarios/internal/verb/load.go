@@ -20,9 +20,9 @@ type loadStartInputs struct {
 	Topics   []string `json:"topics" doc:"topics, which other loads may use too; default: all that the run has created"`
 	Rate     int64    `json:"rate" default:"30" min:"1" max:"100000" doc:"records per second on each topic; a mirror gets the rate and the sizes of its topic"`
 	Messages int64    `json:"messages" default:"0" min:"0" doc:"records over all topics; 0: until stopped"`
-	Keys     int64    `json:"keys" default:"8" min:"1" doc:"keys per topic, and one more for each partition that would get none"`
+	Keys     int64    `json:"keys" default:"8" min:"1" max:"100000" doc:"keys per topic, and one more for each partition that would get none"`
 	Size     int64    `json:"size" default:"100" min:"1" max:"1000000" doc:"bytes per record"`
-	Large    int64    `json:"large" default:"0" min:"0" doc:"first write this many records of 64 KiB to each topic, so that a move takes time"`
+	Large    int64    `json:"large" default:"0" min:"0" max:"1000000" doc:"first write this many records of 64 KiB to each topic, so that a move takes time"`
 	HoldAt   []int64  `json:"hold_at" doc:"counts of records after which the producer waits for a load.release"`
 	Consume  bool     `json:"consume" default:"true" doc:"also consume the records as they arrive"`
 	Only     string   `json:"only" doc:"the only broker that the clients can reach, as in a network partition; they give a record up after 3s; default: all"`
@@ -247,6 +247,9 @@ func loadStart(ctx context.Context, env *TrafficEnv, in loadStartInputs) (loadOu
 		return loadOutputs{}, fmt.Errorf("start load %s: %w", in.ID, err)
 	}
 	env.addLoad(l)
+	if env.MayFold && l.Followed() {
+		owned[folding](env.ClusterEnv).start(env.Recorder, l, foldPlan{from: foldFrom, every: foldEvery})
+	}
 	return loadOutputs{ID: in.ID, Topics: int64(len(in.Topics)), Rate: int64(l.Rate()), Client: l.Library()}, nil
 }
 

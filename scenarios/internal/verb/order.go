@@ -3,6 +3,7 @@ package verb
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -67,16 +68,67 @@ func isAmong(verbs []string, use string) bool {
 // order walks the steps of a scenario in the order of a whole run.
 type order struct {
 	scenario *spec.Scenario
-	earlier  []*spec.Step
 	problems spec.Problems
+
+	// What follows sums up the earlier steps, so that no step has to look at them all.
+	earlier      map[*spec.Step]bool
+	uses         map[string]bool
+	started      []startedNames // by the index in prerequisites
+	racks        map[string]bool
+	hasOpenRack  bool // Some rack is known only in a run.
+	mayAddBroker bool
+}
+
+// startedNames are what the earlier steps have started for one prerequisite.
+type startedNames struct {
+	names  []string
+	has    map[string]bool
+	isOpen bool // Some name is known only in a run.
+}
+
+// pass makes a step an earlier one.
+func (o *order) pass(step *spec.Step) {
+	o.earlier[step] = true
+	o.uses[step.Use] = true
+	for i, p := range prerequisites {
+		if step.Use == p.starter {
+			o.started[i].add(step, p)
+		}
+	}
+	for _, item := range slices.Concat(step.With["racks"].Items(), step.With["rack"].Items()) {
+		value, isConstant := item.Constant()
+		o.hasOpenRack = o.hasOpenRack || !isConstant
+		o.racks[spec.Format(value)] = true
+	}
+	v, _ := Lookup(step.Use)
+	setsSize := step.Use == clusterStarter && (step.With["brokers"] != nil || step.With["least"] != nil)
+	adds := slices.Contains(v.Needs, setups.AbilityAdd) || slices.Contains(v.Needs, setups.AbilityJoin)
+	o.mayAddBroker = o.mayAddBroker || setsSize || adds || isAmong([]string{"pods.", "chaos.soak"}, step.Use)
+}
+
+func (s *startedNames) add(step *spec.Step, p prerequisite) {
+	name, isKnown := constantOf(step, p.nameInput)
+	isOfPresentLoad := p.nameInput == "load" && name == ""
+	if s.has == nil {
+		s.has = map[string]bool{}
+	}
+	s.names = append(s.names, name)
+	s.has[name] = true
+	s.isOpen = s.isOpen || !isKnown || isOfPresentLoad || step.When != nil
 }
 
 // CheckOrder finds the steps that cannot work, whatever the cluster does: they need what no earlier step starts, or
 // name a broker or a topic that cannot exist. Values with expressions are given the benefit of the doubt.
 func CheckOrder(s *spec.Scenario) spec.Problems {
-	o := &order{scenario: s}
+	o := &order{
+		scenario: s, earlier: map[*spec.Step]bool{}, uses: map[string]bool{}, racks: map[string]bool{},
+		started: make([]startedNames, len(prerequisites)),
+	}
 	lacksCluster := false
 	for _, step := range s.AllSteps() {
+		if len(o.problems) >= spec.ProblemsMax {
+			break
+		}
 		if step.Undoes != nil { // It has the inputs of its fault.
 			continue
 		}
@@ -91,19 +143,17 @@ func CheckOrder(s *spec.Scenario) spec.Problems {
 			o.problem(step, nil, spec.RuleOrder, step.Use+" needs a cluster, and no earlier step starts one",
 				"put a step with use: "+clusterStarter+" before it")
 		}
-		for _, p := range prerequisites {
-			o.checkPrerequisite(step, p)
+		for i, p := range prerequisites {
+			o.checkPrerequisite(step, p, o.started[i])
 		}
 		o.checkNames(step)
 		o.checkInputs(step)
-		o.earlier = append(o.earlier, step)
+		o.pass(step)
 	}
 	return o.problems
 }
 
-func (o *order) follows(use string) bool {
-	return slices.ContainsFunc(o.earlier, func(step *spec.Step) bool { return step.Use == use })
-}
+func (o *order) follows(use string) bool { return o.uses[use] }
 
 // problem is at a value, or without one at the step.
 func (o *order) problem(step *spec.Step, at *spec.Template, rule spec.Rule, message, hint string) {
@@ -111,7 +161,7 @@ func (o *order) problem(step *spec.Step, at *spec.Template, rule spec.Rule, mess
 	if at != nil {
 		p.Line, p.Column = at.Place()
 	}
-	if !slices.Contains(o.problems, p) { // A file may be included twice.
+	if len(o.problems) < spec.ProblemsMax && !slices.Contains(o.problems, p) { // A file may be included twice.
 		o.problems = append(o.problems, p)
 	}
 }
@@ -127,21 +177,11 @@ func constantOf(step *spec.Step, input string) (string, bool) {
 	return text, isKnown
 }
 
-func (o *order) checkPrerequisite(step *spec.Step, p prerequisite) {
-	var started []string
-	isOpen := false // Some name is known only in a run.
-	for _, earlier := range o.earlier {
-		if earlier.Use == p.starter {
-			name, isKnown := constantOf(earlier, p.nameInput)
-			if p.nameInput == "load" && name == "" {
-				isKnown = false // It is the load that the run has then.
-			}
-			started, isOpen = append(started, name), isOpen || !isKnown || earlier.When != nil
-		}
-	}
+func (o *order) checkPrerequisite(step *spec.Step, p prerequisite, before startedNames) {
+	started, isOpen := before.names, before.isOpen
 	if step.Use == p.starter {
 		name, isKnown := constantOf(step, p.nameInput)
-		if p.isUnique && isKnown && !isOpen && slices.Contains(started, name) && o.startsTwice(step, p, name) {
+		if p.isUnique && isKnown && !isOpen && before.has[name] && o.startsTwice(step, p, name) {
 			o.problem(step, step.With[p.nameInput], spec.RuleRepeated,
 				fmt.Sprintf("the %s %s is started twice", p.what, spec.Named(name)), "give this one another "+p.nameInput)
 		}
@@ -162,7 +202,7 @@ func (o *order) checkPrerequisite(step *spec.Step, p prerequisite) {
 		if _, err := chosen(p.starter, "", started); err != nil {
 			o.problem(step, nil, spec.RuleMissing, step.Use+" needs "+p.input+", since "+err.Error(), "")
 		}
-	case name != "" && isKnown && !isOpen && !slices.Contains(started, name):
+	case name != "" && isKnown && !isOpen && !before.has[name]:
 		o.problem(step, step.With[p.input], spec.RuleReference,
 			fmt.Sprintf("no earlier %s starts the %s %s", p.starter, p.what, spec.Named(name)), spec.Suggest(name, started))
 	}
@@ -181,7 +221,7 @@ func (o *order) startsTwice(step *spec.Step, p prerequisite, name string) bool {
 	}
 	return slices.ContainsFunc(spec.Flatten(steps), func(other *spec.Step) bool {
 		its, _ := constantOf(other, p.nameInput)
-		return other.Use == p.starter && its == name && slices.Contains(o.earlier, other)
+		return other.Use == p.starter && its == name && o.earlier[other]
 	})
 }
 
@@ -236,28 +276,16 @@ func (o *order) checkRole(step *spec.Step, at *spec.Template, r role) {
 }
 
 func (o *order) checkRack(step *spec.Step, at *spec.Template, rack string) {
-	var racks []string
-	for _, earlier := range o.earlier {
-		for _, item := range slices.Concat(earlier.With["racks"].Items(), earlier.With["rack"].Items()) {
-			value, isConstant := item.Constant()
-			if !isConstant || value == rack {
-				return
-			}
-			racks = append(racks, spec.Format(value))
-		}
+	if o.hasOpenRack || o.racks[rack] {
+		return
 	}
+	racks := slices.Sorted(maps.Keys(o.racks))
 	hint := cmp.Or(spec.Suggest(rack, racks), "give the cluster racks, such as racks: [a, b, c]")
 	o.problem(step, at, spec.RuleReference, "no broker is in the rack "+spec.Named(rack), hint)
 }
 
 func (o *order) checkBroker(step *spec.Step, at *spec.Template, name string) {
-	mayAdd := func(earlier *spec.Step) bool {
-		v, _ := Lookup(earlier.Use)
-		return earlier.Use == clusterStarter && (earlier.With["brokers"] != nil || earlier.With["least"] != nil) ||
-			isAmong([]string{"pods.", "chaos.soak"}, earlier.Use) ||
-			slices.Contains(v.Needs, setups.AbilityAdd) || slices.Contains(v.Needs, setups.AbilityJoin)
-	}
-	if n, _ := strconv.Atoi(name[1:]); n > o.scenario.Brokers && !slices.ContainsFunc(o.earlier, mayAdd) {
+	if n, _ := strconv.Atoi(name[1:]); n > o.scenario.Brokers && !o.mayAddBroker {
 		o.problem(step, at, spec.RuleReference,
 			fmt.Sprintf("there is no broker %s: the cluster has %d, and no earlier step adds one", name, o.scenario.Brokers), "")
 	}

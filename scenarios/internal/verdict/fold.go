@@ -73,18 +73,37 @@ type successor struct {
 	seq  int64
 }
 
-// count moves the waits of sends that were acknowledged and delivered into periods.
+// edgesOf lists the instants at which disturbances begin or end, in order.
+func edgesOf(h *history.History) (edges []int64) {
+	for _, d := range h.Disturbances {
+		edges = append(edges, d.Start)
+		if d.End != 0 {
+			edges = append(edges, d.End)
+		}
+	}
+	slices.Sort(edges)
+	return edges
+}
+
+// count moves the waits of sends that were acknowledged and delivered into periods. No period has an edge of a
+// disturbance in it, and a record that was under way at an edge stays. So the window of a step has exactly its own sends.
 func (f *folder) count(waits *Waits, since int64) {
 	width := int64(periodLeast)
 	for (waits.end-since)/width >= periodsMax {
 		width *= 2
 	}
+	edges := edgesOf(f.h)
+	edgesBefore := func(instant int64) int64 {
+		n, _ := slices.BinarySearch(edges, instant)
+		return int64(n)
+	}
 	periods := map[int64]*history.Period{}
 	at := func(from, to int64) *history.Period {
-		p := periods[(to-since)/width]
+		key := (to-since)/width + edgesBefore(to) // Both grow with time, so the sum changes wherever one does.
+		p := periods[key]
 		if p == nil {
 			p = &history.Period{Load: f.load, From: from, Latencies: map[int64]int{}}
-			periods[(to-since)/width] = p
+			periods[key] = p
 		}
 		p.From, p.To = min(p.From, from), max(p.To, to)
 		return p
@@ -103,7 +122,7 @@ func (f *folder) count(waits *Waits, since int64) {
 		}
 	}
 	for _, w := range waits.consume {
-		if s := w.of; !w.open && s.Call > since {
+		if s := w.of; !w.open && s.Call > since && edgesBefore(s.Call) == edgesBefore(w.to+1) {
 			p := at(s.Return, s.Return)
 			f.Counted[f.sends[s.UID]], p.ConsumeGapMS = true, max(p.ConsumeGapMS, w.ms(f.h.Stops))
 			p.Acked++
@@ -242,7 +261,7 @@ func (j *judge) stretches(slot history.Slot) iter.Seq2[int64, int64] {
 // addPeriod counts the sends of a period, as count does those of a partition. One that only reaches into the window
 // counts whole, and so may make its gaps look longer but never shorter.
 func (w *Window) addPeriod(p *history.Period, settle int64, latencies *Latencies) {
-	if p.To >= w.StartNS && p.From <= w.EndNS+settle {
+	if p.To >= w.StartNS && min(p.From, cmp.Or(p.GapFrom, p.From)) <= w.EndNS+settle {
 		w.LongestGap = longer(w.LongestGap, gapOf(p))
 		w.ProduceGapMS, w.Produce = w.LongestGap.MS, max(w.Produce, Exact)
 		w.ConsumeGapMS, w.Consume = max(w.ConsumeGapMS, p.ConsumeGapMS), max(w.Consume, Exact)

@@ -65,6 +65,10 @@ func twinsOf(random *rand.Rand, ticks int64, meddle func(*twins)) *twins {
 				w.whole.Receives, w.folded.Receives = append(w.whole.Receives, r), append(w.folded.Receives, r)
 			}
 		}
+		if n%250 == 0 && ticks < 1000 {
+			d := history.Disturbance{Start: now + 1, End: now + 1 + random.Int64N(100*tick)}
+			w.whole.Disturbances, w.folded.Disturbances = append(w.whole.Disturbances, d), append(w.folded.Disturbances, d)
+		}
 		if n == ticks/2 {
 			meddle(w)
 		}
@@ -173,12 +177,18 @@ func TestAFoldedHistoryIsJudgedLikeTheWholeOne(t *testing.T) {
 				!slices.Equal(counts(whole), counts(folded)) || !maps.Equal(whole.Extent, folded.Extent) {
 				t.Errorf("%s, seed %d:\nwhole  %+v\nfolded %+v", name, seed, whole, folded)
 			}
-			a, b := Observe(&w.whole, "l", 20*tick, 0, 0), Observe(&w.folded, "l", 20*tick, 0, 0)
-			if b.P99MS >= a.P99MS && b.P99MS <= 1.1*a.P99MS {
-				b.P50MS, b.P99MS, b.P999MS = a.P50MS, a.P99MS, a.P999MS
-			}
-			if a != b || len(w.folded.Spans) == 0 {
-				t.Errorf("%s, seed %d, %d spans:\nwhole  %+v\nfolded %+v", name, seed, len(w.folded.Spans), a, b)
+			for _, d := range append(w.whole.Disturbances, history.Disturbance{Start: 20 * tick}) {
+				a, b := Observe(&w.whole, "l", d.Start, d.End, 0), Observe(&w.folded, "l", d.Start, d.End, 0)
+				if b.P99MS >= a.P99MS && b.P99MS <= 1.1*a.P99MS {
+					b.P50MS, b.P99MS, b.P999MS = a.P50MS, a.P99MS, a.P999MS
+				}
+				// The wait for a lost record ends at the reader's next one that the history still has.
+				if whole.Counts[AckedLost] > 0 && b.ConsumeGapMS > a.ConsumeGapMS {
+					b.ConsumeGapMS = a.ConsumeGapMS
+				}
+				if a != b || len(w.folded.Spans) == 0 {
+					t.Errorf("%s, seed %d, %d spans:\nwhole  %+v\nfolded %+v", name, seed, len(w.folded.Spans), a, b)
+				}
 			}
 		}
 	}

@@ -17,7 +17,7 @@ params:
   topics: {type: int, default: 12, min: 4, max: 200, doc: "reliable topics under load; 4 brokers share a multiple of 4 evenly"}
   rate: {type: int, default: 20, min: 1, max: 1000, doc: "records per second on each topic"}
   messages: {type: int, default: 200, min: 40, max: 100000, doc: "records of the topic that is moved"}
-  move_rate: {type: int, default: 50, min: 5, max: 1000, doc: "records per second on that topic"}
+  move_rate: {type: int, default: 100, min: 5, max: 1000, doc: "records per second on that topic"}
   client: {type: string, default: go, enum: [go, python, java, rust], doc: "language of that topic's producer and consumer; also --client"}
   cv_max: {type: float, default: 0.25, doc: "bound on the coefficient of variation of leaders per broker"}
   gap_max: {type: float, default: 1000, doc: "bound on the longest produce gap, ms"}
@@ -41,7 +41,7 @@ setup:
   - id: warm
     title: Write records, and see a baseline
     use: load.wait
-    with: {load: "${load.id}", acked: "${params.topics * params.rate * 2}"}
+    with: {load: "${load.id}", acked: "${params.topics * params.rate}"}
 
 aspects:
   - id: scale-up
@@ -73,8 +73,8 @@ aspects:
         otherwise: "wait: replicas are catching up"
         until: {path: under_replicated, op: "==", value: 0, within: 20s}
       - {id: topics_up, title: List the topics, use: topic.list, with: {prefix: /default/scale-test-}}
-      - {id: during_up, title: Look at the load during the rebalance, use: load.during, with: {load: "${load.id}", step: rebalanced, settle: 2s}}
-      - {id: after_up, title: Let the load go on, use: load.wait, with: {load: "${load.id}", more: "${params.topics * 5}"}}
+      - {id: during_up, title: Look at the load during the rebalance, use: load.during, with: {load: "${load.id}", step: rebalanced, settle: 0s}}
+      - {id: after_up, title: See every partition take further records, use: load.wait, with: {load: "${load.id}", per_partition: 5}}
       - {id: traffic_up, title: Count who acknowledges the next records, use: load.traffic, with: {records: "${params.topics * 5}", node_ids: ["${added.node_id}"]}}
       - {id: verify_up, title: Read everything and judge the history, use: load.verify, with: {gaps_from: fourth, load: "${load.id}"}, otherwise: "keep the data directories: a loss is a fault of the broker"}
     guards:
@@ -120,7 +120,6 @@ aspects:
       - {id: topics_down, title: List the topics, use: topic.list, with: {prefix: /default/scale-test-}}
       - {id: returned, title: Start the removed broker again, feature: tombstones, use: broker.restart, with: {broker: "${fourth.name}", within: 10s}, otherwise: "it must say NODE_REMOVED and end with exit code 10"}
       - {id: ended, title: End it, feature: tombstones, use: broker.stop, with: {broker: "${fourth.name}"}}
-      - {id: during_down, title: Look at the load during the unload, use: load.during, with: {load: "${load.id}", step: unloaded, settle: 2s}}
       # The variant: the broker that goes is the controller.
       - {id: fifth, title: Start another broker, feature: voters, use: broker.start}
       - {id: added_five, title: Admit it, feature: voters, use: cluster.add_node, with: {address: "${fifth.admin}"}}
@@ -137,8 +136,9 @@ aspects:
         use: cluster.status
         until: {path: under_replicated, op: "==", value: 0, within: 20s}
       - {id: topics_five, title: List the topics, feature: voters, use: topic.list, with: {prefix: /default/scale-test-}}
-      - {id: during_five, title: Look at the load during the removal, feature: voters, use: load.during, with: {load: "${load.id}", step: removed_five, settle: 2s}}
-      - {id: after_down, title: Let the load go on, use: load.wait, with: {load: "${load.id}", more: "${params.topics * 5}"}}
+      - {id: after_down, title: See every partition take further records, use: load.wait, with: {load: "${load.id}", per_partition: 5}}
+      - {id: during_down, title: Look at the load during the unload, use: load.during, with: {load: "${load.id}", step: unloaded, settle: 2s}}
+      - {id: during_five, title: Look at the load during the removal, feature: voters, use: load.during, with: {load: "${load.id}", step: removed_five, settle: 1s}}
       - {id: quiet_down, title: Stop the load, use: load.stop, with: {load: "${load.id}"}}
       - {id: read_down, title: "Wait until the group has read, and committed, everything", use: groups.wait, with: {load: "${load.id}"}, timeout: 60s}
       - {id: verify_down, title: Read everything and judge the history, use: load.verify, with: {load: "${load.id}"}}

@@ -292,6 +292,10 @@ func (w wide) salvage() {
 }
 
 func (w wide) upload() {
+	w.await("all nodes reach the store", func(m *testNode, _ model.Partition) bool {
+		tier := m.plane.control.Image().Tier
+		return tier != nil && len(tier.Nodes) == len(w.nodes)
+	})
 	w.set(metadata.KeyRemoteStorage, "true")
 	w.set(metadata.KeyLocalRetentionMs, "1000")
 	w.awaitStart(wideRecords)

@@ -73,8 +73,10 @@ func summarize(in io.Reader, out io.Writer, slowFrom time.Duration) error {
 	}
 	slices.SortFunc(r.slow, func(a, b event) int { return cmp.Compare(b.Elapsed, a.Elapsed) })
 	for _, e := range r.slow {
-		printer.Printf("SLOW %3.0fs %s %s: if it waits, run it under testing/synctest; else list it in long-tests.txt",
-			e.Elapsed, path.Base(e.Package), e.Test)
+		printer.Printf("SLOW %3.0fs %s %s", e.Elapsed, path.Base(e.Package), e.Test)
+	}
+	if len(r.slow) > 0 {
+		printer.Print("Run a slow test under testing/synctest if it waits, and else list it in cmd/internal/long-tests.txt.")
 	}
 	printer.Printf("\n%sDONE %d tests passed, %d skipped, %d failed",
 		&r.failures, r.tests["pass"], r.tests["skip"], r.tests["fail"])
@@ -85,6 +87,15 @@ func summarize(in io.Reader, out io.Writer, slowFrom time.Duration) error {
 		return fmt.Errorf("FAIL %s", strings.Join(r.failed, " "))
 	}
 	return nil
+}
+
+// noteIfSlow puts a slow subtest in the place of its parent, which has been noted before it.
+func (r *report) noteIfSlow(e event) {
+	if r.slowFrom == 0 || e.Elapsed < r.slowFrom.Seconds() {
+		return
+	}
+	isParent := func(other event) bool { return other.Package == e.Package && strings.HasPrefix(e.Test, other.Test+"/") }
+	r.slow = append(slices.DeleteFunc(r.slow, isParent), e)
 }
 
 func isEnd(action string) bool { return action == "pass" || action == "skip" || action == "fail" }
@@ -102,10 +113,7 @@ func (r *report) end(name string, hasFailed bool) (result string) {
 		case isEnd(e.Action):
 			r.tests[e.Action]++
 			isSound[e.Test] = e.Action != "fail"
-			isSubtest := strings.Contains(e.Test, "/")
-			if r.slowFrom > 0 && e.Elapsed >= r.slowFrom.Seconds() && !isSubtest {
-				r.slow = append(r.slow, e)
-			}
+			r.noteIfSlow(e)
 		case e.Output != "" && !isSound[e.Test] && !isProgress(e.Output):
 			kept = append(kept, e.Output)
 		}

@@ -55,7 +55,7 @@ func TestASlowTestIsNamedAndFailsNothing(t *testing.T) {
 {"Action":"pass","Package":"m/p","Elapsed":12}`
 	var out strings.Builder
 	err := summarize(strings.NewReader(events), &out, 5*time.Second)
-	if err != nil || !strings.Contains(out.String(), "SLOW   7s p TestIdle:") || strings.Count(out.String(), "SLOW") != 1 {
+	if err != nil || !strings.Contains(out.String(), "SLOW   7s p TestIdle/case") || strings.Count(out.String(), "SLOW") != 1 {
 		t.Errorf("got %v, and:\n%s", err, &out)
 	}
 }

@@ -187,7 +187,9 @@ func (tree *Tree) checkTree(root *cobra.Command, words []string, groupsToo bool)
 	if slices.ContainsFunc(arguments, func(a string) bool { return strings.HasPrefix(a, "$") }) {
 		return "" // a variable may hold flags, and any number of them
 	}
-	if err := cmd.ValidateArgs(arguments); err != nil {
+	// A command may read its arguments as it counts them. 1 is a name as well as a number.
+	filledIn := xslices.Map(arguments, func(a string) string { return strings.ReplaceAll(a, openWord, "1") })
+	if err := cmd.ValidateArgs(filledIn); err != nil {
 		return err.Error()
 	}
 	if root.Name() == "scenario" && slices.Contains([]string{"run", "show", "plan"}, cmd.Name()) && plainWord.MatchString(arguments[0]) && !tree.hasScenario(arguments[0]) {

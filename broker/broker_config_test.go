@@ -57,7 +57,7 @@ func TestBoundsFollowTheSettingsOfBrokers(t *testing.T) {
 		}
 	}
 	// Of two new connections from this address, one is refused or has to give way.
-	closed := make(chan error, 2)
+	closed := make(chan struct{}, 2)
 	for range 2 {
 		conn, err := net.Dial("tcp", c.bootstrap()[0])
 		if err != nil {
@@ -65,8 +65,8 @@ func TestBoundsFollowTheSettingsOfBrokers(t *testing.T) {
 		}
 		defer func() { _ = conn.Close() }()
 		go func() {
-			_, err := io.ReadAll(conn)
-			closed <- err
+			_, _ = io.ReadAll(conn) // A reset closes it too.
+			closed <- struct{}{}
 		}()
 	}
 	select {

@@ -70,7 +70,8 @@ func TestNoResponseWithoutRecordsEndsARead(t *testing.T) {
 				got = append(got, string(r.Value))
 				return nil
 			})
-			if slices.Sort(got); err != nil || fmt.Sprint(got) != "[v0 v1 v2 v3 v4 v5 v6 v7 v8]" {
+			slices.Sort(got)
+			if err != nil || fmt.Sprint(got) != "[v0 v1 v2 v3 v4 v5 v6 v7 v8]" {
 				t.Errorf("got %v and %v", got, err)
 			}
 		})
@@ -113,7 +114,8 @@ func TestAReadThatIsInterruptedSaysHowFarItCame(t *testing.T) {
 		ctx, interrupt := context.WithCancel(t.Context())
 		cursors, taken := stableCursors()[:1], 0
 		err := Reader{Client: kafka}.ToEnd(ctx, cursors, func(*kgo.Record) error {
-			if taken++; taken == stopAfter {
+			taken++
+			if taken == stopAfter {
 				interrupt()
 			}
 			return nil

@@ -15,6 +15,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/api/validate/content"
 	"k8s.io/apimachinery/pkg/util/validation"
 	"k8s.io/client-go/dynamic"
 	"k8s.io/client-go/dynamic/fake"
@@ -61,7 +62,7 @@ func (i install) accepted(t *testing.T, text string) cluster {
 			faults = validation.IsDNS1035Label(head.Name)
 		}
 		for _, value := range head.Labels {
-			faults = append(faults, validation.IsValidLabelValue(value)...)
+			faults = append(faults, content.IsLabelValue(value)...)
 		}
 		if err != nil || len(faults) > 0 {
 			t.Errorf("release %s in %s: %s %s: %v %v", i.release, i.namespace, o.Kind, o.Name, err, faults)

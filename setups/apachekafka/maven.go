@@ -118,7 +118,7 @@ func lock(ctx context.Context, dir string) (*os.File, error) {
 		return file, nil
 	case <-ctx.Done():
 		// The system call cannot be interrupted, so the lock is released as soon as it is granted.
-		go func() { <-locked; _ = file.Close() }()
+		go func() { _ = errors.Join(<-locked, file.Close()) }()
 		return nil, ctx.Err()
 	}
 }

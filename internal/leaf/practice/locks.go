@@ -120,10 +120,7 @@ func lock(ctx context.Context, file *os.File) error {
 		return err
 	case <-ctx.Done():
 		// Nobody waits for this goroutine, since the wait for a lock cannot be interrupted.
-		go func() {
-			<-locked
-			_ = file.Close()
-		}()
+		go func() { _ = errors.Join(<-locked, file.Close()) }()
 		return ctx.Err()
 	}
 }

@@ -65,7 +65,7 @@ func BenchmarkLint(b *testing.B) {
 			body := "steps:\n" + numberedLines(steps, step)
 			b.Run(fmt.Sprint(name, "/", steps), func(b *testing.B) {
 				for b.Loop() {
-					lintText(body)
+					_ = lintText(body)
 				}
 			})
 		}

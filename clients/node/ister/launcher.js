@@ -49,7 +49,7 @@ function main() {
   // ISTER_BIN may name this very command, which would then start itself for ever.
   const { ISTER_BIN: override, ...env } = process.env
   // The binary can take this process's place. That aborts if it fails, so it is left to the packaged binary.
-  if (!override && process.platform !== 'win32') {
+  if (!override && process.platform !== 'win32' && process.execve) {
     fs.accessSync(binary, fs.constants.X_OK)
     process.execve(binary, [binary, ...args], env)
   }

@@ -24,7 +24,7 @@ License-Expression: %s
 License-File: LICENSE
 License-File: ` + noticesName + `
 Classifier: Framework :: Pytest
-Requires-Python: >=3.15
+Requires-Python: >=3.11
 Provides-Extra: pytest
 Requires-Dist: pytest>=7; extra == "pytest"
 Description-Content-Type: text/markdown

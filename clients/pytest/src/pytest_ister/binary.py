@@ -1,5 +1,7 @@
 """Finds the ister binary."""
 
+from __future__ import annotations
+
 import os
 from importlib import metadata
 

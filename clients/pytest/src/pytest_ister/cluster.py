@@ -1,5 +1,7 @@
 """A client of `ister dev --control`."""
 
+from __future__ import annotations
+
 import contextlib
 import json
 import os

@@ -68,11 +68,6 @@ func requireFlag(command *cobra.Command, name, example string) error {
 	return misuse(command, fmt.Sprintf("missing flag --%s", name), fmt.Sprintf("give it, such as: %s --%s %s", command.CommandPath(), name, example))
 }
 
-// required is requireFlag as a command's PreRunE.
-func required(name, example string) func(*cobra.Command, []string) error {
-	return func(command *cobra.Command, _ []string) error { return requireFlag(command, name, example) }
-}
-
 // settings reads key=value pairs.
 func settings(command *cobra.Command, pairs []string) (map[string]string, error) {
 	out := make(map[string]string, len(pairs))

@@ -244,16 +244,6 @@ var Settings = []Setting{
 	},
 }
 
-// Lookup returns the setting with this flag name.
-func Lookup(name string) (Setting, bool) {
-	for _, s := range Settings {
-		if s.Name == name {
-			return s, true
-		}
-	}
-	return Setting{}, false
-}
-
 func address(field func(*Config) *string) func(*Config, string) error {
 	return func(c *Config, v string) error {
 		a, err := parseListen(v)

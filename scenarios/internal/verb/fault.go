@@ -141,11 +141,6 @@ func onEachBroker(env *ClusterEnv, k kind, input string, hit func(f fault) error
 	return out, nil
 }
 
-// inflictOnce is inflict for a fault that no other overlaps.
-func inflictOnce(ctx context.Context, env *FaultEnv, k kind, broker, detail string, do func() error) (faultOutputs, error) {
-	return onEachBroker(env.ClusterEnv, k, broker, func(f fault) error { return env.inflict(ctx, f, detail, do) })
-}
-
 // means reports whether a fault is one of those that are to end. Healing a broker also ends cuts of others from it.
 func (in undoInputs) means(f fault) bool {
 	if in.Fault != 0 {

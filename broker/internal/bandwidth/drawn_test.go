@@ -224,7 +224,7 @@ func TestClientsDoNotFeelBackgroundWorkInDrawnClusters(t *testing.T) {
 	}{
 		{"95 % of the rate in every 10 s", 98, func(o outcome) bool { return o.rate >= 0.95 }},
 		{"p99 within 3 times that before", 91, func(o outcome) bool { return o.latency <= 3 }},
-		{"done in 1.5 times the least time", 60, func(o outcome) bool { return o.slowness <= 1.5 }},
+		{"done in 1.5 times the least time", 78, func(o outcome) bool { return o.slowness <= 1.5 }},
 		{"done in twice the least time", 95, func(o outcome) bool { return o.slowness <= 2 }},
 	} {
 		count := xslices.Count(all, rule.holds)

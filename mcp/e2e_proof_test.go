@@ -63,8 +63,8 @@ func TestAgentTasksOnTheUsersCluster(t *testing.T) {
 		return status["active_brokers"] == 3.0
 	})
 	for _, topic := range []string{"orders", "old"} {
-		a.ok("topics_create", map[string]any{"topic": topic, "partitions": "4"})
-		a.ok("records_write", map[string]any{"topic": topic, "values": []any{map[string]any{"id": 1}, 2, "three"}})
+		a.ok("topics_create", map[string]any{"name": topic, "partitions": "4"})
+		a.ok("records_write", map[string]any{"name": topic, "values": []any{map[string]any{"id": 1}, 2, "three"}})
 	}
 
 	t.Log(a.fails(addNodeName, map[string]any{"prove": true}, codeNoBrokerWaits)["advice"])
@@ -74,8 +74,8 @@ func TestAgentTasksOnTheUsersCluster(t *testing.T) {
 	if added := rowOfID(t, a.ok("brokers_list", nil)["brokers"], 4); added["replicas"] == 0.0 {
 		t.Errorf("the new broker is %v", added)
 	}
-	a.proven(callName, map[string]any{"tool": "topics_delete", "args": map[string]any{"topic": "old", "prove": true}})
-	a.proven("cluster_decommission", map[string]any{"broker_id": 1, "prove": true}) // the one that the server talks to
+	a.proven(callName, map[string]any{"tool": "topics_delete", "args": map[string]any{"name": "old", "prove": true}})
+	a.proven("cluster_decommission", map[string]any{"node_id": 1, "prove": true}) // the one that the server talks to
 
 	watch := map[string]any{"scenario": proofScenario, "setup": attached, "params": map[string]any{"topics": 1, "watch": "3s"}}
 	again := a.fails(startName, watch, codePlanRequired)["fix"].(map[string]any)

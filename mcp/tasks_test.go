@@ -110,7 +110,7 @@ func TestAgentTasks(t *testing.T) {
 		admin := clusterWithAStuckConsumer(t, ister)
 		a := newAgent(t, ister, "--admin-addr", admin, "--read-only")
 		why := a.until(lagName, a.ask(lagName, nil))
-		if lag := rowOf(t, why["groups"], "group_id", "billing")["lag"]; lag != 260.0 {
+		if lag := rowOf(t, why["groups"], "group_id", "billing")["lag"]; string(mustJSON(lag)) != "260" {
 			t.Errorf("the lag is %v", lag)
 		}
 		rowOf(t, why["reasons"], "code", "STALLED")

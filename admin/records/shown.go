@@ -30,28 +30,22 @@ func textOrHex(b []byte) []byte {
 // A timestamp between these two, taken as seconds, is in the years 2001 to 2103.
 const likelySecondsMin, likelySecondsMax = 1_000_000_000, 4_200_000_000
 
+// yearMax is the last year that RFC 3339, and so JSON, can show.
+const yearMax = 9999
+
 // TimeOf returns the time of a record in UTC. The note is for a timestamp that is no plausible number of milliseconds.
 // A time in microseconds is returned as it was meant, and any other that is out of range as the zero time.
 func TimeOf(r *kgo.Record) (_ time.Time, note string) {
 	const expected = "Kafka expects milliseconds"
-	switch stamp := timestampOf(r); {
+	switch stamp := r.Timestamp.UnixMilli(); {
 	case stamp == -1:
 		return r.Timestamp.UTC(), "the record has no timestamp"
 	case stamp >= likelySecondsMin && stamp <= likelySecondsMax:
 		return r.Timestamp.UTC(), fmt.Sprintf("the timestamp %d seems to be in seconds; %s", stamp, expected)
-	case stamp == r.Timestamp.UnixMilli():
+	case r.Timestamp.UTC().Year() >= 1 && r.Timestamp.UTC().Year() <= yearMax:
 		return r.Timestamp.UTC(), ""
 	case stamp >= likelySecondsMin*1e6 && stamp <= likelySecondsMax*1e6:
 		return time.UnixMicro(stamp).UTC(), fmt.Sprintf("the timestamp %d seems to be in microseconds; %s", stamp, expected)
 	}
 	return time.Time{}, "the timestamp is out of range, as one in nanoseconds is; " + expected
-}
-
-// timestampOf returns the low 58 bits of the stored timestamp, with their sign.
-//
-// franz-go multiplies the timestamp by 10^6 = 2^6 * 15625 in 64 bits, which overflows after the year 2262. The shift
-// loses the top 6 bits. The odd factor loses nothing, and its inverse modulo 2^64 undoes it.
-func timestampOf(r *kgo.Record) int64 {
-	const inverseOf15625 = 0x790fb65668c26139
-	return int64(uint64(r.Timestamp.UnixNano())*inverseOf15625) >> 6
 }

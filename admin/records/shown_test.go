@@ -13,10 +13,9 @@ import (
 )
 
 func TestATimestampInAnotherUnitIsMarked(t *testing.T) {
-	fetched := func(stamp int64) *kgo.Record { return &kgo.Record{Timestamp: time.Unix(0, stamp*1e6)} } // as franz-go
+	fetched := func(stamp int64) *kgo.Record { return &kgo.Record{Timestamp: time.UnixMilli(stamp)} }
 	random := rand.New(rand.NewPCG(1, 0))
 	for range 1000 {
-		// The nanoseconds of 2025 to 2033 overflow into no plausible time. Those of a few other hours do.
 		at := time.UnixMicro(1.74e15 + random.Int64N(0.26e15)).UTC()
 		if got, note := TimeOf(fetched(at.UnixMilli())); !got.Equal(at.Truncate(time.Millisecond)) || note != "" {
 			t.Fatalf("%v in milliseconds: %v, %q", at, got, note)
@@ -24,9 +23,10 @@ func TestATimestampInAnotherUnitIsMarked(t *testing.T) {
 		if got, note := TimeOf(fetched(at.UnixMicro())); !got.Equal(at) || !strings.Contains(note, "in microseconds") {
 			t.Fatalf("%v in microseconds: %v, %q", at, got, note)
 		}
-		for _, stamp := range []int64{at.Unix(), at.UnixNano(), -1} {
-			if got, note := TimeOf(fetched(stamp)); note == "" {
-				t.Fatalf("%d is %v without a note", stamp, got)
+		for _, stamp := range []int64{at.Unix(), at.UnixNano(), -at.UnixNano(), -1} {
+			got, note := TimeOf(fetched(stamp))
+			if _, err := got.MarshalJSON(); note == "" || err != nil {
+				t.Fatalf("%d is %v, with the note %q: %v", stamp, got, note, err)
 			}
 		}
 	}

@@ -230,7 +230,14 @@ func (c *course) try(e errand) (got typed) {
 		}
 	case c.isSignalled:
 		for signalAt := int64(1); ; signalAt += 1 + signalAt/2 {
-			if got = c.typeOnce(words, timeout, signalAt); got.exit == cli.ExitOK || !got.wasSignalled {
+			earlier := got
+			got = c.typeOnce(words, timeout, signalAt)
+			// A signal can come after the change was made. A repeated promotion then finds no standby.
+			isRefusedRepeat := earlier.wasSignalled && got.exit == cli.ExitUsage
+			if isRefusedRepeat {
+				return earlier
+			}
+			if got.exit == cli.ExitOK || !got.wasSignalled {
 				return got
 			}
 		}

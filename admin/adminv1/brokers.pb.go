@@ -232,7 +232,9 @@ type GetBalanceResponse struct {
 	// rack_spread is absent while no broker has a rack.
 	RackSpread *RackSpread `protobuf:"bytes,2,opt,name=rack_spread,json=rackSpread,proto3,oneof" json:"rack_spread,omitempty"`
 	// findings say why brokers are busy or full.
-	Findings      []*Finding `protobuf:"bytes,3,rep,name=findings,proto3" json:"findings,omitempty"`
+	Findings []*Finding `protobuf:"bytes,3,rep,name=findings,proto3" json:"findings,omitempty"`
+	// wanted is absent if the controller runs a release that computes none.
+	Wanted        *BrokersWanted `protobuf:"bytes,4,opt,name=wanted,proto3,oneof" json:"wanted,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -288,6 +290,122 @@ func (x *GetBalanceResponse) GetFindings() []*Finding {
 	return nil
 }
 
+func (x *GetBalanceResponse) GetWanted() *BrokersWanted {
+	if x != nil {
+		return x.Wanted
+	}
+	return nil
+}
+
+// BrokersWanted is the number of brokers that the controller wants for the load, and why.
+// Whoever follows it starts or removes brokers until that many stay.
+type BrokersWanted struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Brokers int32                  `protobuf:"varint,1,opt,name=brokers,proto3" json:"brokers,omitempty"`
+	// present counts the members that are not leaving, also those that join or are down.
+	Present int32 `protobuf:"varint,2,opt,name=present,proto3" json:"present,omitempty"`
+	// reason is one of LOAD, LOAD_AHEAD, DISKS, REPLICATION_FACTOR, QUORUM, PARTITION_HOT, HOLD, FAULT and LOAD_UNKNOWN.
+	Reason string `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
+	// detail gives the reason as a sentence, with its figures.
+	Detail string `protobuf:"bytes,4,opt,name=detail,proto3" json:"detail,omitempty"`
+	// target_load_ratio is the client load that the busiest broker is to stay below.
+	TargetLoadRatio float64 `protobuf:"fixed64,5,opt,name=target_load_ratio,json=targetLoadRatio,proto3" json:"target_load_ratio,omitempty"`
+	// lead_time_ms is how long one more broker would take to start and to get its share. It is absent while unknown.
+	LeadTimeMs *int64 `protobuf:"varint,6,opt,name=lead_time_ms,json=leadTimeMs,proto3,oneof" json:"lead_time_ms,omitempty"`
+	// add_racks has the rack of each broker that is missing, and "" in a cluster without racks.
+	AddRacks []string `protobuf:"bytes,7,rep,name=add_racks,json=addRacks,proto3" json:"add_racks,omitempty"`
+	// remove_broker_ids are the brokers that are too many. Those that are leaving already are not listed.
+	RemoveBrokerIds []int32 `protobuf:"varint,8,rep,packed,name=remove_broker_ids,json=removeBrokerIds,proto3" json:"remove_broker_ids,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
+}
+
+func (x *BrokersWanted) Reset() {
+	*x = BrokersWanted{}
+	mi := &file_admin_adminv1_brokers_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BrokersWanted) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BrokersWanted) ProtoMessage() {}
+
+func (x *BrokersWanted) ProtoReflect() protoreflect.Message {
+	mi := &file_admin_adminv1_brokers_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BrokersWanted.ProtoReflect.Descriptor instead.
+func (*BrokersWanted) Descriptor() ([]byte, []int) {
+	return file_admin_adminv1_brokers_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *BrokersWanted) GetBrokers() int32 {
+	if x != nil {
+		return x.Brokers
+	}
+	return 0
+}
+
+func (x *BrokersWanted) GetPresent() int32 {
+	if x != nil {
+		return x.Present
+	}
+	return 0
+}
+
+func (x *BrokersWanted) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+func (x *BrokersWanted) GetDetail() string {
+	if x != nil {
+		return x.Detail
+	}
+	return ""
+}
+
+func (x *BrokersWanted) GetTargetLoadRatio() float64 {
+	if x != nil {
+		return x.TargetLoadRatio
+	}
+	return 0
+}
+
+func (x *BrokersWanted) GetLeadTimeMs() int64 {
+	if x != nil && x.LeadTimeMs != nil {
+		return *x.LeadTimeMs
+	}
+	return 0
+}
+
+func (x *BrokersWanted) GetAddRacks() []string {
+	if x != nil {
+		return x.AddRacks
+	}
+	return nil
+}
+
+func (x *BrokersWanted) GetRemoveBrokerIds() []int32 {
+	if x != nil {
+		return x.RemoveBrokerIds
+	}
+	return nil
+}
+
 // RackSpread is how replicas and voters lie over the racks.
 type RackSpread struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -300,7 +418,7 @@ type RackSpread struct {
 
 func (x *RackSpread) Reset() {
 	*x = RackSpread{}
-	mi := &file_admin_adminv1_brokers_proto_msgTypes[6]
+	mi := &file_admin_adminv1_brokers_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -312,7 +430,7 @@ func (x *RackSpread) String() string {
 func (*RackSpread) ProtoMessage() {}
 
 func (x *RackSpread) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_brokers_proto_msgTypes[6]
+	mi := &file_admin_adminv1_brokers_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -325,7 +443,7 @@ func (x *RackSpread) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RackSpread.ProtoReflect.Descriptor instead.
 func (*RackSpread) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_brokers_proto_rawDescGZIP(), []int{6}
+	return file_admin_adminv1_brokers_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *RackSpread) GetFindings() []*Finding {
@@ -348,7 +466,7 @@ type RebalanceRequest struct {
 
 func (x *RebalanceRequest) Reset() {
 	*x = RebalanceRequest{}
-	mi := &file_admin_adminv1_brokers_proto_msgTypes[7]
+	mi := &file_admin_adminv1_brokers_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -360,7 +478,7 @@ func (x *RebalanceRequest) String() string {
 func (*RebalanceRequest) ProtoMessage() {}
 
 func (x *RebalanceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_brokers_proto_msgTypes[7]
+	mi := &file_admin_adminv1_brokers_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -373,7 +491,7 @@ func (x *RebalanceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RebalanceRequest.ProtoReflect.Descriptor instead.
 func (*RebalanceRequest) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_brokers_proto_rawDescGZIP(), []int{7}
+	return file_admin_adminv1_brokers_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *RebalanceRequest) GetDryRun() bool {
@@ -411,7 +529,7 @@ type RebalanceResponse struct {
 
 func (x *RebalanceResponse) Reset() {
 	*x = RebalanceResponse{}
-	mi := &file_admin_adminv1_brokers_proto_msgTypes[8]
+	mi := &file_admin_adminv1_brokers_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -423,7 +541,7 @@ func (x *RebalanceResponse) String() string {
 func (*RebalanceResponse) ProtoMessage() {}
 
 func (x *RebalanceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_brokers_proto_msgTypes[8]
+	mi := &file_admin_adminv1_brokers_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -436,7 +554,7 @@ func (x *RebalanceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RebalanceResponse.ProtoReflect.Descriptor instead.
 func (*RebalanceResponse) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_brokers_proto_rawDescGZIP(), []int{8}
+	return file_admin_adminv1_brokers_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *RebalanceResponse) GetPlan() *Plan {
@@ -479,7 +597,7 @@ type UnloadRequest struct {
 
 func (x *UnloadRequest) Reset() {
 	*x = UnloadRequest{}
-	mi := &file_admin_adminv1_brokers_proto_msgTypes[9]
+	mi := &file_admin_adminv1_brokers_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -491,7 +609,7 @@ func (x *UnloadRequest) String() string {
 func (*UnloadRequest) ProtoMessage() {}
 
 func (x *UnloadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_brokers_proto_msgTypes[9]
+	mi := &file_admin_adminv1_brokers_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -504,7 +622,7 @@ func (x *UnloadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnloadRequest.ProtoReflect.Descriptor instead.
 func (*UnloadRequest) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_brokers_proto_rawDescGZIP(), []int{9}
+	return file_admin_adminv1_brokers_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *UnloadRequest) GetBrokerId() int32 {
@@ -542,7 +660,7 @@ type UnloadResponse struct {
 
 func (x *UnloadResponse) Reset() {
 	*x = UnloadResponse{}
-	mi := &file_admin_adminv1_brokers_proto_msgTypes[10]
+	mi := &file_admin_adminv1_brokers_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -554,7 +672,7 @@ func (x *UnloadResponse) String() string {
 func (*UnloadResponse) ProtoMessage() {}
 
 func (x *UnloadResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_brokers_proto_msgTypes[10]
+	mi := &file_admin_adminv1_brokers_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -567,7 +685,7 @@ func (x *UnloadResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnloadResponse.ProtoReflect.Descriptor instead.
 func (*UnloadResponse) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_brokers_proto_rawDescGZIP(), []int{10}
+	return file_admin_adminv1_brokers_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *UnloadResponse) GetPlan() *Plan {
@@ -614,7 +732,7 @@ type GetDrainCertificateRequest struct {
 
 func (x *GetDrainCertificateRequest) Reset() {
 	*x = GetDrainCertificateRequest{}
-	mi := &file_admin_adminv1_brokers_proto_msgTypes[11]
+	mi := &file_admin_adminv1_brokers_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -626,7 +744,7 @@ func (x *GetDrainCertificateRequest) String() string {
 func (*GetDrainCertificateRequest) ProtoMessage() {}
 
 func (x *GetDrainCertificateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_brokers_proto_msgTypes[11]
+	mi := &file_admin_adminv1_brokers_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -639,7 +757,7 @@ func (x *GetDrainCertificateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetDrainCertificateRequest.ProtoReflect.Descriptor instead.
 func (*GetDrainCertificateRequest) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_brokers_proto_rawDescGZIP(), []int{11}
+	return file_admin_adminv1_brokers_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *GetDrainCertificateRequest) GetBrokerId() int32 {
@@ -658,7 +776,7 @@ type GetDrainCertificateResponse struct {
 
 func (x *GetDrainCertificateResponse) Reset() {
 	*x = GetDrainCertificateResponse{}
-	mi := &file_admin_adminv1_brokers_proto_msgTypes[12]
+	mi := &file_admin_adminv1_brokers_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -670,7 +788,7 @@ func (x *GetDrainCertificateResponse) String() string {
 func (*GetDrainCertificateResponse) ProtoMessage() {}
 
 func (x *GetDrainCertificateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_brokers_proto_msgTypes[12]
+	mi := &file_admin_adminv1_brokers_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -683,7 +801,7 @@ func (x *GetDrainCertificateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetDrainCertificateResponse.ProtoReflect.Descriptor instead.
 func (*GetDrainCertificateResponse) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_brokers_proto_rawDescGZIP(), []int{12}
+	return file_admin_adminv1_brokers_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *GetDrainCertificateResponse) GetCertificate() *DrainCertificate {
@@ -704,7 +822,7 @@ type ActivateRequest struct {
 
 func (x *ActivateRequest) Reset() {
 	*x = ActivateRequest{}
-	mi := &file_admin_adminv1_brokers_proto_msgTypes[13]
+	mi := &file_admin_adminv1_brokers_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -716,7 +834,7 @@ func (x *ActivateRequest) String() string {
 func (*ActivateRequest) ProtoMessage() {}
 
 func (x *ActivateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_brokers_proto_msgTypes[13]
+	mi := &file_admin_adminv1_brokers_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -729,7 +847,7 @@ func (x *ActivateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ActivateRequest.ProtoReflect.Descriptor instead.
 func (*ActivateRequest) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_brokers_proto_rawDescGZIP(), []int{13}
+	return file_admin_adminv1_brokers_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ActivateRequest) GetBrokerId() int32 {
@@ -765,7 +883,7 @@ type ActivateResponse struct {
 
 func (x *ActivateResponse) Reset() {
 	*x = ActivateResponse{}
-	mi := &file_admin_adminv1_brokers_proto_msgTypes[14]
+	mi := &file_admin_adminv1_brokers_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -777,7 +895,7 @@ func (x *ActivateResponse) String() string {
 func (*ActivateResponse) ProtoMessage() {}
 
 func (x *ActivateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_brokers_proto_msgTypes[14]
+	mi := &file_admin_adminv1_brokers_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -790,7 +908,7 @@ func (x *ActivateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ActivateResponse.ProtoReflect.Descriptor instead.
 func (*ActivateResponse) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_brokers_proto_rawDescGZIP(), []int{14}
+	return file_admin_adminv1_brokers_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ActivateResponse) GetBroker() *Broker {
@@ -825,7 +943,7 @@ type CordonRequest struct {
 
 func (x *CordonRequest) Reset() {
 	*x = CordonRequest{}
-	mi := &file_admin_adminv1_brokers_proto_msgTypes[15]
+	mi := &file_admin_adminv1_brokers_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -837,7 +955,7 @@ func (x *CordonRequest) String() string {
 func (*CordonRequest) ProtoMessage() {}
 
 func (x *CordonRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_brokers_proto_msgTypes[15]
+	mi := &file_admin_adminv1_brokers_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -850,7 +968,7 @@ func (x *CordonRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CordonRequest.ProtoReflect.Descriptor instead.
 func (*CordonRequest) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_brokers_proto_rawDescGZIP(), []int{15}
+	return file_admin_adminv1_brokers_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *CordonRequest) GetBrokerId() int32 {
@@ -885,7 +1003,7 @@ type CordonResponse struct {
 
 func (x *CordonResponse) Reset() {
 	*x = CordonResponse{}
-	mi := &file_admin_adminv1_brokers_proto_msgTypes[16]
+	mi := &file_admin_adminv1_brokers_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -897,7 +1015,7 @@ func (x *CordonResponse) String() string {
 func (*CordonResponse) ProtoMessage() {}
 
 func (x *CordonResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_brokers_proto_msgTypes[16]
+	mi := &file_admin_adminv1_brokers_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -910,7 +1028,7 @@ func (x *CordonResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CordonResponse.ProtoReflect.Descriptor instead.
 func (*CordonResponse) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_brokers_proto_rawDescGZIP(), []int{16}
+	return file_admin_adminv1_brokers_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *CordonResponse) GetBroker() *Broker {
@@ -945,7 +1063,7 @@ type UncordonRequest struct {
 
 func (x *UncordonRequest) Reset() {
 	*x = UncordonRequest{}
-	mi := &file_admin_adminv1_brokers_proto_msgTypes[17]
+	mi := &file_admin_adminv1_brokers_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -957,7 +1075,7 @@ func (x *UncordonRequest) String() string {
 func (*UncordonRequest) ProtoMessage() {}
 
 func (x *UncordonRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_brokers_proto_msgTypes[17]
+	mi := &file_admin_adminv1_brokers_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -970,7 +1088,7 @@ func (x *UncordonRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UncordonRequest.ProtoReflect.Descriptor instead.
 func (*UncordonRequest) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_brokers_proto_rawDescGZIP(), []int{17}
+	return file_admin_adminv1_brokers_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *UncordonRequest) GetBrokerId() int32 {
@@ -1005,7 +1123,7 @@ type UncordonResponse struct {
 
 func (x *UncordonResponse) Reset() {
 	*x = UncordonResponse{}
-	mi := &file_admin_adminv1_brokers_proto_msgTypes[18]
+	mi := &file_admin_adminv1_brokers_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1017,7 +1135,7 @@ func (x *UncordonResponse) String() string {
 func (*UncordonResponse) ProtoMessage() {}
 
 func (x *UncordonResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_brokers_proto_msgTypes[18]
+	mi := &file_admin_adminv1_brokers_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1030,7 +1148,7 @@ func (x *UncordonResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UncordonResponse.ProtoReflect.Descriptor instead.
 func (*UncordonResponse) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_brokers_proto_rawDescGZIP(), []int{18}
+	return file_admin_adminv1_brokers_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *UncordonResponse) GetBroker() *Broker {
@@ -1066,13 +1184,26 @@ const file_admin_adminv1_brokers_proto_rawDesc = "" +
 	"\x17GetLeaderBrokerResponse\x12.\n" +
 	"\x06broker\x18\x01 \x01(\v2\x16.ister.admin.v1.BrokerR\x06broker\")\n" +
 	"\x11GetBalanceRequest\x12\x14\n" +
-	"\x05check\x18\x01 \x01(\bR\x05check\"\xce\x01\n" +
+	"\x05check\x18\x01 \x01(\bR\x05check\"\x95\x02\n" +
 	"\x12GetBalanceResponse\x121\n" +
 	"\abalance\x18\x01 \x01(\v2\x17.ister.admin.v1.BalanceR\abalance\x12@\n" +
 	"\vrack_spread\x18\x02 \x01(\v2\x1a.ister.admin.v1.RackSpreadH\x00R\n" +
 	"rackSpread\x88\x01\x01\x123\n" +
-	"\bfindings\x18\x03 \x03(\v2\x17.ister.admin.v1.FindingR\bfindingsB\x0e\n" +
-	"\f_rack_spread\"A\n" +
+	"\bfindings\x18\x03 \x03(\v2\x17.ister.admin.v1.FindingR\bfindings\x12:\n" +
+	"\x06wanted\x18\x04 \x01(\v2\x1d.ister.admin.v1.BrokersWantedH\x01R\x06wanted\x88\x01\x01B\x0e\n" +
+	"\f_rack_spreadB\t\n" +
+	"\a_wanted\"\xa0\x02\n" +
+	"\rBrokersWanted\x12\x18\n" +
+	"\abrokers\x18\x01 \x01(\x05R\abrokers\x12\x18\n" +
+	"\apresent\x18\x02 \x01(\x05R\apresent\x12\x16\n" +
+	"\x06reason\x18\x03 \x01(\tR\x06reason\x12\x16\n" +
+	"\x06detail\x18\x04 \x01(\tR\x06detail\x12*\n" +
+	"\x11target_load_ratio\x18\x05 \x01(\x01R\x0ftargetLoadRatio\x12%\n" +
+	"\flead_time_ms\x18\x06 \x01(\x03H\x00R\n" +
+	"leadTimeMs\x88\x01\x01\x12\x1b\n" +
+	"\tadd_racks\x18\a \x03(\tR\baddRacks\x12*\n" +
+	"\x11remove_broker_ids\x18\b \x03(\x05R\x0fremoveBrokerIdsB\x0f\n" +
+	"\r_lead_time_ms\"A\n" +
 	"\n" +
 	"RackSpread\x123\n" +
 	"\bfindings\x18\x01 \x03(\v2\x17.ister.admin.v1.FindingR\bfindings\"w\n" +
@@ -1147,7 +1278,7 @@ func file_admin_adminv1_brokers_proto_rawDescGZIP() []byte {
 	return file_admin_adminv1_brokers_proto_rawDescData
 }
 
-var file_admin_adminv1_brokers_proto_msgTypes = make([]protoimpl.MessageInfo, 19)
+var file_admin_adminv1_brokers_proto_msgTypes = make([]protoimpl.MessageInfo, 20)
 var file_admin_adminv1_brokers_proto_goTypes = []any{
 	(*ListBrokersRequest)(nil),          // 0: ister.admin.v1.ListBrokersRequest
 	(*ListBrokersResponse)(nil),         // 1: ister.admin.v1.ListBrokersResponse
@@ -1155,65 +1286,67 @@ var file_admin_adminv1_brokers_proto_goTypes = []any{
 	(*GetLeaderBrokerResponse)(nil),     // 3: ister.admin.v1.GetLeaderBrokerResponse
 	(*GetBalanceRequest)(nil),           // 4: ister.admin.v1.GetBalanceRequest
 	(*GetBalanceResponse)(nil),          // 5: ister.admin.v1.GetBalanceResponse
-	(*RackSpread)(nil),                  // 6: ister.admin.v1.RackSpread
-	(*RebalanceRequest)(nil),            // 7: ister.admin.v1.RebalanceRequest
-	(*RebalanceResponse)(nil),           // 8: ister.admin.v1.RebalanceResponse
-	(*UnloadRequest)(nil),               // 9: ister.admin.v1.UnloadRequest
-	(*UnloadResponse)(nil),              // 10: ister.admin.v1.UnloadResponse
-	(*GetDrainCertificateRequest)(nil),  // 11: ister.admin.v1.GetDrainCertificateRequest
-	(*GetDrainCertificateResponse)(nil), // 12: ister.admin.v1.GetDrainCertificateResponse
-	(*ActivateRequest)(nil),             // 13: ister.admin.v1.ActivateRequest
-	(*ActivateResponse)(nil),            // 14: ister.admin.v1.ActivateResponse
-	(*CordonRequest)(nil),               // 15: ister.admin.v1.CordonRequest
-	(*CordonResponse)(nil),              // 16: ister.admin.v1.CordonResponse
-	(*UncordonRequest)(nil),             // 17: ister.admin.v1.UncordonRequest
-	(*UncordonResponse)(nil),            // 18: ister.admin.v1.UncordonResponse
-	(*Broker)(nil),                      // 19: ister.admin.v1.Broker
-	(*Balance)(nil),                     // 20: ister.admin.v1.Balance
-	(*Finding)(nil),                     // 21: ister.admin.v1.Finding
-	(*Plan)(nil),                        // 22: ister.admin.v1.Plan
-	(*Operation)(nil),                   // 23: ister.admin.v1.Operation
-	(*DrainCertificate)(nil),            // 24: ister.admin.v1.DrainCertificate
+	(*BrokersWanted)(nil),               // 6: ister.admin.v1.BrokersWanted
+	(*RackSpread)(nil),                  // 7: ister.admin.v1.RackSpread
+	(*RebalanceRequest)(nil),            // 8: ister.admin.v1.RebalanceRequest
+	(*RebalanceResponse)(nil),           // 9: ister.admin.v1.RebalanceResponse
+	(*UnloadRequest)(nil),               // 10: ister.admin.v1.UnloadRequest
+	(*UnloadResponse)(nil),              // 11: ister.admin.v1.UnloadResponse
+	(*GetDrainCertificateRequest)(nil),  // 12: ister.admin.v1.GetDrainCertificateRequest
+	(*GetDrainCertificateResponse)(nil), // 13: ister.admin.v1.GetDrainCertificateResponse
+	(*ActivateRequest)(nil),             // 14: ister.admin.v1.ActivateRequest
+	(*ActivateResponse)(nil),            // 15: ister.admin.v1.ActivateResponse
+	(*CordonRequest)(nil),               // 16: ister.admin.v1.CordonRequest
+	(*CordonResponse)(nil),              // 17: ister.admin.v1.CordonResponse
+	(*UncordonRequest)(nil),             // 18: ister.admin.v1.UncordonRequest
+	(*UncordonResponse)(nil),            // 19: ister.admin.v1.UncordonResponse
+	(*Broker)(nil),                      // 20: ister.admin.v1.Broker
+	(*Balance)(nil),                     // 21: ister.admin.v1.Balance
+	(*Finding)(nil),                     // 22: ister.admin.v1.Finding
+	(*Plan)(nil),                        // 23: ister.admin.v1.Plan
+	(*Operation)(nil),                   // 24: ister.admin.v1.Operation
+	(*DrainCertificate)(nil),            // 25: ister.admin.v1.DrainCertificate
 }
 var file_admin_adminv1_brokers_proto_depIdxs = []int32{
-	19, // 0: ister.admin.v1.ListBrokersResponse.brokers:type_name -> ister.admin.v1.Broker
-	19, // 1: ister.admin.v1.GetLeaderBrokerResponse.broker:type_name -> ister.admin.v1.Broker
-	20, // 2: ister.admin.v1.GetBalanceResponse.balance:type_name -> ister.admin.v1.Balance
-	6,  // 3: ister.admin.v1.GetBalanceResponse.rack_spread:type_name -> ister.admin.v1.RackSpread
-	21, // 4: ister.admin.v1.GetBalanceResponse.findings:type_name -> ister.admin.v1.Finding
-	21, // 5: ister.admin.v1.RackSpread.findings:type_name -> ister.admin.v1.Finding
-	22, // 6: ister.admin.v1.RebalanceResponse.plan:type_name -> ister.admin.v1.Plan
-	23, // 7: ister.admin.v1.RebalanceResponse.operation:type_name -> ister.admin.v1.Operation
-	22, // 8: ister.admin.v1.UnloadResponse.plan:type_name -> ister.admin.v1.Plan
-	23, // 9: ister.admin.v1.UnloadResponse.operation:type_name -> ister.admin.v1.Operation
-	24, // 10: ister.admin.v1.UnloadResponse.certificate:type_name -> ister.admin.v1.DrainCertificate
-	24, // 11: ister.admin.v1.GetDrainCertificateResponse.certificate:type_name -> ister.admin.v1.DrainCertificate
-	19, // 12: ister.admin.v1.ActivateResponse.broker:type_name -> ister.admin.v1.Broker
-	19, // 13: ister.admin.v1.CordonResponse.broker:type_name -> ister.admin.v1.Broker
-	19, // 14: ister.admin.v1.UncordonResponse.broker:type_name -> ister.admin.v1.Broker
-	0,  // 15: ister.admin.v1.BrokersService.ListBrokers:input_type -> ister.admin.v1.ListBrokersRequest
-	2,  // 16: ister.admin.v1.BrokersService.GetLeaderBroker:input_type -> ister.admin.v1.GetLeaderBrokerRequest
-	4,  // 17: ister.admin.v1.BrokersService.GetBalance:input_type -> ister.admin.v1.GetBalanceRequest
-	7,  // 18: ister.admin.v1.BrokersService.Rebalance:input_type -> ister.admin.v1.RebalanceRequest
-	9,  // 19: ister.admin.v1.BrokersService.Unload:input_type -> ister.admin.v1.UnloadRequest
-	11, // 20: ister.admin.v1.BrokersService.GetDrainCertificate:input_type -> ister.admin.v1.GetDrainCertificateRequest
-	13, // 21: ister.admin.v1.BrokersService.Activate:input_type -> ister.admin.v1.ActivateRequest
-	15, // 22: ister.admin.v1.BrokersService.Cordon:input_type -> ister.admin.v1.CordonRequest
-	17, // 23: ister.admin.v1.BrokersService.Uncordon:input_type -> ister.admin.v1.UncordonRequest
-	1,  // 24: ister.admin.v1.BrokersService.ListBrokers:output_type -> ister.admin.v1.ListBrokersResponse
-	3,  // 25: ister.admin.v1.BrokersService.GetLeaderBroker:output_type -> ister.admin.v1.GetLeaderBrokerResponse
-	5,  // 26: ister.admin.v1.BrokersService.GetBalance:output_type -> ister.admin.v1.GetBalanceResponse
-	8,  // 27: ister.admin.v1.BrokersService.Rebalance:output_type -> ister.admin.v1.RebalanceResponse
-	10, // 28: ister.admin.v1.BrokersService.Unload:output_type -> ister.admin.v1.UnloadResponse
-	12, // 29: ister.admin.v1.BrokersService.GetDrainCertificate:output_type -> ister.admin.v1.GetDrainCertificateResponse
-	14, // 30: ister.admin.v1.BrokersService.Activate:output_type -> ister.admin.v1.ActivateResponse
-	16, // 31: ister.admin.v1.BrokersService.Cordon:output_type -> ister.admin.v1.CordonResponse
-	18, // 32: ister.admin.v1.BrokersService.Uncordon:output_type -> ister.admin.v1.UncordonResponse
-	24, // [24:33] is the sub-list for method output_type
-	15, // [15:24] is the sub-list for method input_type
-	15, // [15:15] is the sub-list for extension type_name
-	15, // [15:15] is the sub-list for extension extendee
-	0,  // [0:15] is the sub-list for field type_name
+	20, // 0: ister.admin.v1.ListBrokersResponse.brokers:type_name -> ister.admin.v1.Broker
+	20, // 1: ister.admin.v1.GetLeaderBrokerResponse.broker:type_name -> ister.admin.v1.Broker
+	21, // 2: ister.admin.v1.GetBalanceResponse.balance:type_name -> ister.admin.v1.Balance
+	7,  // 3: ister.admin.v1.GetBalanceResponse.rack_spread:type_name -> ister.admin.v1.RackSpread
+	22, // 4: ister.admin.v1.GetBalanceResponse.findings:type_name -> ister.admin.v1.Finding
+	6,  // 5: ister.admin.v1.GetBalanceResponse.wanted:type_name -> ister.admin.v1.BrokersWanted
+	22, // 6: ister.admin.v1.RackSpread.findings:type_name -> ister.admin.v1.Finding
+	23, // 7: ister.admin.v1.RebalanceResponse.plan:type_name -> ister.admin.v1.Plan
+	24, // 8: ister.admin.v1.RebalanceResponse.operation:type_name -> ister.admin.v1.Operation
+	23, // 9: ister.admin.v1.UnloadResponse.plan:type_name -> ister.admin.v1.Plan
+	24, // 10: ister.admin.v1.UnloadResponse.operation:type_name -> ister.admin.v1.Operation
+	25, // 11: ister.admin.v1.UnloadResponse.certificate:type_name -> ister.admin.v1.DrainCertificate
+	25, // 12: ister.admin.v1.GetDrainCertificateResponse.certificate:type_name -> ister.admin.v1.DrainCertificate
+	20, // 13: ister.admin.v1.ActivateResponse.broker:type_name -> ister.admin.v1.Broker
+	20, // 14: ister.admin.v1.CordonResponse.broker:type_name -> ister.admin.v1.Broker
+	20, // 15: ister.admin.v1.UncordonResponse.broker:type_name -> ister.admin.v1.Broker
+	0,  // 16: ister.admin.v1.BrokersService.ListBrokers:input_type -> ister.admin.v1.ListBrokersRequest
+	2,  // 17: ister.admin.v1.BrokersService.GetLeaderBroker:input_type -> ister.admin.v1.GetLeaderBrokerRequest
+	4,  // 18: ister.admin.v1.BrokersService.GetBalance:input_type -> ister.admin.v1.GetBalanceRequest
+	8,  // 19: ister.admin.v1.BrokersService.Rebalance:input_type -> ister.admin.v1.RebalanceRequest
+	10, // 20: ister.admin.v1.BrokersService.Unload:input_type -> ister.admin.v1.UnloadRequest
+	12, // 21: ister.admin.v1.BrokersService.GetDrainCertificate:input_type -> ister.admin.v1.GetDrainCertificateRequest
+	14, // 22: ister.admin.v1.BrokersService.Activate:input_type -> ister.admin.v1.ActivateRequest
+	16, // 23: ister.admin.v1.BrokersService.Cordon:input_type -> ister.admin.v1.CordonRequest
+	18, // 24: ister.admin.v1.BrokersService.Uncordon:input_type -> ister.admin.v1.UncordonRequest
+	1,  // 25: ister.admin.v1.BrokersService.ListBrokers:output_type -> ister.admin.v1.ListBrokersResponse
+	3,  // 26: ister.admin.v1.BrokersService.GetLeaderBroker:output_type -> ister.admin.v1.GetLeaderBrokerResponse
+	5,  // 27: ister.admin.v1.BrokersService.GetBalance:output_type -> ister.admin.v1.GetBalanceResponse
+	9,  // 28: ister.admin.v1.BrokersService.Rebalance:output_type -> ister.admin.v1.RebalanceResponse
+	11, // 29: ister.admin.v1.BrokersService.Unload:output_type -> ister.admin.v1.UnloadResponse
+	13, // 30: ister.admin.v1.BrokersService.GetDrainCertificate:output_type -> ister.admin.v1.GetDrainCertificateResponse
+	15, // 31: ister.admin.v1.BrokersService.Activate:output_type -> ister.admin.v1.ActivateResponse
+	17, // 32: ister.admin.v1.BrokersService.Cordon:output_type -> ister.admin.v1.CordonResponse
+	19, // 33: ister.admin.v1.BrokersService.Uncordon:output_type -> ister.admin.v1.UncordonResponse
+	25, // [25:34] is the sub-list for method output_type
+	16, // [16:25] is the sub-list for method input_type
+	16, // [16:16] is the sub-list for extension type_name
+	16, // [16:16] is the sub-list for extension extendee
+	0,  // [0:16] is the sub-list for field type_name
 }
 
 func init() { file_admin_adminv1_brokers_proto_init() }
@@ -1224,13 +1357,14 @@ func file_admin_adminv1_brokers_proto_init() {
 	file_admin_adminv1_refusal_proto_init()
 	file_admin_adminv1_types_proto_init()
 	file_admin_adminv1_brokers_proto_msgTypes[5].OneofWrappers = []any{}
+	file_admin_adminv1_brokers_proto_msgTypes[6].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_admin_adminv1_brokers_proto_rawDesc), len(file_admin_adminv1_brokers_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   19,
+			NumMessages:   20,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -40,6 +40,7 @@ type line struct {
 	Span        *Span        `json:"span,omitempty"`
 	Period      *Period      `json:"period,omitempty"`
 	Stop        *Stop        `json:"stop,omitempty"`
+	Objective   *Objective   `json:"objective,omitempty"`
 }
 
 // Save writes the history as gzipped lines of JSON, in one step: a file that was
@@ -76,6 +77,9 @@ func (h *History) lines(put func(line)) {
 	}
 	for i := range h.Stops {
 		put(line{Stop: &h.Stops[i]})
+	}
+	for i := range h.Objectives {
+		put(line{Objective: &h.Objectives[i]})
 	}
 	for i := range h.Spans {
 		put(line{Span: &h.Spans[i]})
@@ -187,6 +191,8 @@ func (h *History) add(l line) error {
 		h.Reads = append(h.Reads, *l.Read)
 	case l.Stop != nil:
 		h.Stops = append(h.Stops, *l.Stop)
+	case l.Objective != nil:
+		h.Objectives = append(h.Objectives, *l.Objective)
 	case l.Span != nil:
 		h.Spans = append(h.Spans, *l.Span)
 	case l.Period != nil:

@@ -189,6 +189,7 @@ type History struct {
 	Disturbances []Disturbance
 	Reads        []Read
 	Stops        Stops
+	Objectives   []Objective
 	// Spans and Periods stand for the sends and receives that were folded. Neither list is changed in place.
 	Spans   []Span
 	Periods []Period

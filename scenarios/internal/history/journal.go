@@ -35,7 +35,7 @@ type Journal struct {
 }
 
 // extent counts the parts of a history.
-type extent struct{ sends, receives, acks, disturbances, reads, stops, folds int }
+type extent struct{ sends, receives, acks, disturbances, reads, stops, objectives, folds int }
 
 // Journal begins to write the history to path.
 func (r *Recorder) Journal(path string) (*Journal, error) {

@@ -211,6 +211,7 @@ func (r *Recorder) Snapshot() *History {
 		Disturbances: append([]Disturbance(nil), r.h.Disturbances...),
 		Reads:        append([]Read(nil), r.h.Reads...),
 		Stops:        r.stops(),
+		Objectives:   append([]Objective(nil), r.h.Objectives...),
 		Spans:        r.h.Spans,
 		Periods:      r.h.Periods,
 	}
@@ -254,6 +255,7 @@ func (r *Recorder) since(from extent) (news History, next extent, old endings) {
 		Disturbances: append([]Disturbance(nil), h.Disturbances[from.disturbances:]...),
 		Reads:        append([]Read(nil), h.Reads[from.reads:]...),
 		Stops:        h.Stops[from.stops:],
+		Objectives:   append([]Objective(nil), h.Objectives[from.objectives:]...),
 	}
 	for _, at := range r.ended.sends {
 		if at < from.sends {
@@ -272,6 +274,9 @@ func (r *Recorder) since(from extent) (news History, next extent, old endings) {
 		}
 	}
 	r.ended = ended{}
-	next = extent{len(h.Sends), len(h.Receives), len(h.Acks), len(h.Disturbances), len(h.Reads), len(h.Stops), r.folds}
+	next = extent{
+		len(h.Sends), len(h.Receives), len(h.Acks), len(h.Disturbances), len(h.Reads), len(h.Stops), len(h.Objectives),
+		r.folds,
+	}
 	return news, next, old
 }

@@ -39,7 +39,7 @@ func (o skipping) GetStatus(context.Context, *adminv1.GetStatusRequest) (*adminv
 }
 
 func (o skipping) ListMembers(context.Context, *adminv1.ListMembersRequest) (*adminv1.ListMembersResponse, error) {
-	return &adminv1.ListMembersResponse{}, o.err
+	return &adminv1.ListMembersResponse{Members: []*adminv1.Member{{NodeId: 4, State: adminv1.Node_ACTIVE}}}, o.err
 }
 
 func (o skipping) GetOnboarding(context.Context, *adminv1.GetOnboardingRequest) (*adminv1.Onboarding, error) {

@@ -10,28 +10,34 @@ import (
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/client"
+	"github.com/ister-mq/ister/internal/leaf/xslices"
 )
 
 func isActive(m *adminv1.Member) bool { return m.GetState() == adminv1.Node_ACTIVE && !m.GetFenced() }
 
-// isHeldBack reports that somebody has taken a member out of service, which the controller does not undo by itself.
-func isHeldBack(m *adminv1.Member) bool {
-	outOfService := []adminv1.Node_State{adminv1.Node_CORDONED, adminv1.Node_DRAINING, adminv1.Node_DRAINED}
-	isComingBack := m.GetGoal() == "stay"
-	return slices.Contains(outOfService, m.GetState()) && !isComingBack
-}
-
-func heldBack(m *adminv1.Member) error {
-	id := m.GetNodeId()
-	command := fmt.Sprintf("brokers activate %d", id)
-	if m.GetGoal() == "leave" {
-		command = fmt.Sprintf("cluster decommission %d --cancel", id)
-	}
-	return &client.Refusal{
+// takenOut is the refusal for a broker that somebody has taken out of service, which the controller does not undo by
+// itself. It is nil for any other. A nil member was removed.
+func takenOut(id int32, m *adminv1.Member) *client.Refusal {
+	r := &client.Refusal{
 		Kind: adminv1.Refusal_PRECONDITION, Reason: "NODE_STATE_CONFLICT", Subject: fmt.Sprintf("node %d", id),
 		Message: fmt.Sprintf("broker %d is %s, so it does not come into service", id, strings.ToLower(m.GetState().String())),
-		Advice:  fmt.Sprintf("if it is to serve, run `%s`, and repeat this command", command),
+		Advice:  "if another broker is needed, start one with an empty data directory, and add that",
 	}
+	const toServe = "if it is to serve, run `%s`, and repeat this command"
+	outOfService := []adminv1.Node_State{adminv1.Node_CORDONED, adminv1.Node_DRAINING, adminv1.Node_DRAINED}
+	isComingBack := m.GetGoal() == "stay"
+	switch {
+	case m == nil:
+		r.Message = fmt.Sprintf("broker %d was removed meanwhile", id)
+	case m.GetState() == adminv1.Node_LEAVING: // Its decommission can no longer be cancelled.
+	case isComingBack || !slices.Contains(outOfService, m.GetState()):
+		return nil
+	case m.GetGoal() == "leave":
+		r.Advice = fmt.Sprintf(toServe, fmt.Sprintf("cluster decommission %d --cancel", id))
+	default:
+		r.Advice = fmt.Sprintf(toServe, fmt.Sprintf("brokers activate %d", id))
+	}
+	return r
 }
 
 // waitMember waits until a member is as wanted.
@@ -40,15 +46,13 @@ func (c Cluster) waitMember(ctx context.Context, id int32, is func(*adminv1.Memb
 	obstacle, askedAt := "", time.Now()
 	return c.Until(ctx, unfinished, func() (bool, string, error) {
 		m, err := c.member(ctx, id)
-		switch {
+		switch refused := takenOut(id, m); {
 		case err != nil:
 			return false, "", err
-		case m == nil:
-			return false, "", fmt.Errorf("broker %d was removed meanwhile", id)
+		case refused != nil:
+			return false, "", refused
 		case is(m):
 			return true, "", nil
-		case isHeldBack(m):
-			return false, "", heldBack(m)
 		case isActive(m):
 			return false, fmt.Sprintf("broker %d is active and waits for its share", id), nil
 		}
@@ -104,21 +108,36 @@ func (c Cluster) hasWholeShare(ctx context.Context) func(*adminv1.Member) bool {
 	}
 }
 
-// WaitInService waits until a broker is active, the cluster is balanced with it, and as many vote as should.
-func (c Cluster) WaitInService(ctx context.Context, id int32) error {
-	if err := c.waitMember(ctx, id, c.hasWholeShare(ctx)); err != nil {
-		return err
-	}
-	live, err := ListOperations.Send(ctx, c, ListOperationsInput{Live: true})
-	if err != nil {
-		return err
-	}
-	for _, op := range live.GetOperations() {
-		if op.GetKind() == adminv1.Operation_REBALANCE {
+// waitShare waits until a broker is active, and no rebalance runs.
+//
+// A share also ends cleanly if its broker is taken out meanwhile, and a broker that is then taken back gets another.
+// So the member is read again after each rebalance.
+func (c Cluster) waitShare(ctx context.Context, id int32) error {
+	var latest uint64 // the id of the last rebalance that was awaited
+	for {
+		if err := c.waitMember(ctx, id, c.hasWholeShare(ctx)); err != nil {
+			return err
+		}
+		live, err := ListOperations.Send(ctx, c, ListOperationsInput{Live: true})
+		rebalances := xslices.Filter(live.GetOperations(), func(op *adminv1.Operation) bool {
+			return op.GetKind() == adminv1.Operation_REBALANCE && op.GetOperationId() > latest
+		})
+		if err != nil || len(rebalances) == 0 {
+			return err
+		}
+		for _, op := range rebalances {
 			if _, err := c.Finish(ctx, op); err != nil {
 				return err
 			}
+			latest = max(latest, op.GetOperationId())
 		}
+	}
+}
+
+// WaitInService waits until a broker is active, the cluster is balanced with it, and as many vote as should.
+func (c Cluster) WaitInService(ctx context.Context, id int32) error {
+	if err := c.waitShare(ctx, id); err != nil {
+		return err
 	}
 	const unfinished = "the broker is in service, and the controller still chooses who votes"
 	return c.Until(ctx, unfinished, func() (bool, string, error) {

@@ -160,3 +160,87 @@ func TestAReplacementWarnsAsItsDryRunDoes(t *testing.T) {
 		}
 	}
 }
+
+// interruptedShare is a cluster in which broker 4 changes while its share, the operation 1, is being awaited. It has
+// the states of later one after the other, and the last one stays. A nil member was removed.
+type interruptedShare struct {
+	adminv1connect.ClusterServiceClient
+	adminv1connect.OperationsServiceClient
+	later []*adminv1.Member
+	// shares counts the rebalances that have begun, and awaited those that were followed to their end.
+	shares, awaited uint64
+}
+
+func (s *interruptedShare) cluster() Cluster {
+	follow := func(_ *client.Client, op *adminv1.Operation) (*adminv1.Operation, error) {
+		s.awaited = op.GetOperationId()
+		return op, nil
+	}
+	return Cluster{Client: &client.Client{Cluster: s, Operations: s}, Follow: follow}
+}
+
+func (s *interruptedShare) ListMembers(
+	context.Context, *adminv1.ListMembersRequest,
+) (*adminv1.ListMembersResponse, error) {
+	m := &adminv1.Member{State: adminv1.Node_ACTIVE}
+	if s.awaited > 0 {
+		m = s.later[0]
+		s.later = s.later[min(1, len(s.later)-1):]
+	}
+	if m == nil {
+		return &adminv1.ListMembersResponse{}, nil
+	}
+	if m.GetGoal() == "share" {
+		s.shares++
+	}
+	m.NodeId = 4
+	return &adminv1.ListMembersResponse{Members: []*adminv1.Member{m}}, nil
+}
+
+func (s *interruptedShare) GetStatus(context.Context, *adminv1.GetStatusRequest) (*adminv1.GetStatusResponse, error) {
+	return &adminv1.GetStatusResponse{}, nil
+}
+
+func (s *interruptedShare) ListOperations(
+	context.Context, *adminv1.ListOperationsRequest,
+) (*adminv1.ListOperationsResponse, error) {
+	if s.awaited == s.shares {
+		return &adminv1.ListOperationsResponse{}, nil
+	}
+	share := &adminv1.Operation{OperationId: s.shares, Kind: adminv1.Operation_REBALANCE}
+	return &adminv1.ListOperationsResponse{Operations: []*adminv1.Operation{share}}, nil
+}
+
+func TestTheWaitForAShareFailsIfItsBrokerIsTakenOutMeanwhile(t *testing.T) {
+	for want, member := range map[string]*adminv1.Member{
+		"was removed": nil,
+		"--cancel":    {State: adminv1.Node_DRAINING, Goal: "leave"},
+		"activate 4":  {State: adminv1.Node_DRAINED},
+		"is leaving":  {State: adminv1.Node_LEAVING, Goal: "leave"},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+			defer cancel()
+			c := (&interruptedShare{later: []*adminv1.Member{member}, shares: 1}).cluster()
+			if err := c.WaitInService(ctx, 4); err == nil || !strings.Contains(err.Error(), want) {
+				t.Fatalf("the wait: got %v, expected %q", err, want)
+			}
+			if err := c.ShareResult(ctx, 4).Err(); err == nil || !strings.Contains(err.Error(), want) {
+				t.Errorf("the result: got %v, expected %q", err, want)
+			}
+		})
+	}
+}
+
+func TestTheWaitForAShareGoesOnAfterACancelledDecommission(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := &interruptedShare{shares: 1, later: []*adminv1.Member{
+			{State: adminv1.Node_DRAINING, Goal: "stay"},
+			{State: adminv1.Node_ACTIVE, Goal: "share"},
+			{State: adminv1.Node_ACTIVE},
+		}}
+		if err := s.cluster().WaitInService(t.Context(), 4); err != nil || s.awaited != 2 {
+			t.Errorf("got %v after %d shares, expected a wait for the second", err, s.awaited)
+		}
+	})
+}

@@ -29,7 +29,15 @@ func isSkippedByOutage(f *adminv1.Finding) bool {
 // the broker's rack or the size of its disk, is whole; a warning then explains it.
 func (c Cluster) ShareResult(ctx context.Context, id int32) client.Result {
 	r := client.Result{Extent: client.Partly, Reason: ReasonShareIncomplete, Subject: fmt.Sprintf("node %d", id)}
-	why, advice, err := c.whyShareWaits(ctx, id)
+	member, err := c.member(ctx, id)
+	if refused := takenOut(id, member); err == nil && refused != nil {
+		r.Message, r.Advice = refused.Message, refused.Advice
+		return r
+	}
+	var why, advice string
+	if err == nil {
+		why, advice, err = c.whyShareWaits(ctx, member)
+	}
 	var obstacles []*adminv1.Finding
 	if err == nil {
 		obstacles, err = c.whyBelowShare(ctx, id)
@@ -52,11 +60,7 @@ func (c Cluster) ShareResult(ctx context.Context, id int32) client.Result {
 }
 
 // whyShareWaits names the outage or the wrong address that keeps partitions from a new broker, or nothing.
-func (c Cluster) whyShareWaits(ctx context.Context, id int32) (why, advice string, _ error) {
-	member, err := c.member(ctx, id)
-	if err != nil {
-		return "", "", err
-	}
+func (c Cluster) whyShareWaits(ctx context.Context, member *adminv1.Member) (why, advice string, _ error) {
 	if member.GetUnreachable() {
 		return "it gets that only once it answers at its advertised address",
 			"correct the address or open its port; `ister admin cluster health` names it", nil
@@ -67,7 +71,7 @@ func (c Cluster) whyShareWaits(ctx context.Context, id int32) (why, advice strin
 	if isKnown && behind.GetValue()+offline.GetValue() == 0 {
 		return "", "", nil // The plan below reads every partition.
 	}
-	r, err := Onboarding.Send(ctx, c, BatchInput{NodeID: id, MaxMoves: 1})
+	r, err := Onboarding.Send(ctx, c, BatchInput{NodeID: member.GetNodeId(), MaxMoves: 1})
 	skipped := skippedByOutage(r)
 	if err != nil || len(skipped) == 0 {
 		return "", "", err

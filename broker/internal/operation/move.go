@@ -97,7 +97,7 @@ func (v *mover) handOver(m *metadata.Move, p *metadata.Partition) step {
 	}
 	switch n := v.image.Nodes[m.Leader]; {
 	case n == nil || !mayTakeOver(n.State):
-		return v.advance(m, metadata.MoveFailed, refusal.NodeStateConflict)
+		return v.withdraw(m, p, refusal.NodeStateConflict)
 	case n.Fenced:
 		return v.unreachable(m, p, m.Leader)
 	case n.IsUnreachable && m.Leader != p.Leader:
@@ -119,7 +119,7 @@ func (v *mover) start(m *metadata.Move, p *metadata.Partition) step {
 	adding := arriving(m)
 	for _, id := range adding {
 		if n := v.image.Nodes[id]; n == nil || n.State != metadata.NodeActive {
-			return v.advance(m, metadata.MoveFailed, refusal.NoPlacement)
+			return v.withdraw(m, p, refusal.NoPlacement)
 		}
 	}
 	for _, id := range adding {
@@ -183,7 +183,7 @@ func (v *mover) switchOver(m *metadata.Move, p *metadata.Partition) step {
 	for _, id := range p.Adding {
 		switch n := v.image.Nodes[id]; {
 		case n == nil || !mayTakeOver(n.State):
-			return v.goBack(m, p, metadata.MoveFailed, refusal.NoPlacement)
+			return v.withdraw(m, p, refusal.NoPlacement)
 		case n.Fenced:
 			return v.unreachable(m, p, id)
 		}

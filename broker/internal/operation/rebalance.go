@@ -37,10 +37,12 @@ func goesOn(o *metadata.Operation) bool {
 	return o.Kind == metadata.OpRebalance && purposeOf(o) == RebalanceKey(0)
 }
 
-// rebalanceOn plans what is left of a rebalance on a cluster that is too large for one plan, or that asked too much
-// of a slow node; nil: nothing. Each part leaves the cluster more even, and no partition is planned for ever.
+// rebalanceOn plans what is left of a rebalance on a cluster that is too large for one plan, that asked too much
+// of a slow node, or whose target was withdrawn; nil: nothing. Each part leaves the cluster more even, and no partition
+// is planned for ever.
 func (v *mover) rebalanceOn() []metadata.Command {
-	mayHaveRest := v.image.PartitionCount() > v.slots.limits.MovesPerPlan || xslices.Any(v.op.Moves.All(), wasOutpaced)
+	wasDropped := func(m *metadata.Move) bool { return wasOutpaced(m) || wasWithdrawn(m) }
+	mayHaveRest := v.image.PartitionCount() > v.slots.limits.MovesPerPlan || xslices.Any(v.op.Moves.All(), wasDropped)
 	if v.ended || !goesOn(v.op) || !mayHaveRest {
 		return nil
 	}

@@ -154,7 +154,7 @@ func (v *mover) end() []metadata.Command {
 	if failed > 0 {
 		return end(o, metadata.OpFailed, reason, fmt.Sprintf("%d of %d moves failed; plan again", failed, o.Moves.Len()))
 	}
-	deleted, replaced, left, outpaced := 0, 0, 0, 0
+	deleted, replaced, left, outpaced, withdrawn := 0, 0, 0, 0, 0
 	for m := range o.Moves.All() {
 		switch {
 		case m.State != metadata.MoveCancelled:
@@ -164,11 +164,15 @@ func (v *mover) end() []metadata.Command {
 			left++
 		case wasOutpaced(m):
 			outpaced++
+		case wasWithdrawn(m):
+			withdrawn++
 		default:
 			replaced++
 		}
 	}
 	switch {
+	case withdrawn > 0:
+		return endWithdrawn(o, withdrawn)
 	case outpaced > 0:
 		return end(o, metadata.OpSucceeded, "", fmt.Sprintf(
 			"%d of %d moves were taken back, since a broker is too slow for their writes", outpaced, o.Moves.Len()))

@@ -61,7 +61,7 @@ func TestLintTellsAStrangerWhatToWrite(t *testing.T) {
 		{"cluster: {max.connections: 9}" + status, ":2:", "write settings: {max.connections: ...}"},
 		{"cluster: {settings: {max.conections: 9}}" + status, ":2:", "did you mean max.connections?"},
 		{"cluster: {nodes: 5}" + status, ":2:", "did you mean brokers?"},
-		{"load: {rate: 100/s}" + status, ":2:", "is not an int"},
+		{"load: {rate: 100/s}" + status, ":2:", "is not a number"},
 		{"load: [{rate: 1}]" + status, ":2:", "load.start"},
 		{"params: {rate: 1}\ntable: [{rat: 2}]" + status, ":3:", "did you mean rate?"},
 		{"table: [{rate: 1}, {rate: fast}]" + status, ":2:", "is not an int"},

@@ -38,6 +38,10 @@ type Send struct {
 	Seq  int64  `json:"seq"`
 	CRC  uint32 `json:"crc"`
 	Call int64  `json:"call"`
+	// Due is when the load's rate asked for it; 0 for a record that was sent out of turn.
+	Due int64 `json:"due,omitempty"`
+	// Stored: it was written before the load began, and has no latency.
+	Stored bool `json:"stored,omitempty"`
 	// Return is 0 while pending.
 	Return  int64   `json:"return"`
 	Outcome Outcome `json:"outcome"`
@@ -62,6 +66,14 @@ type Send struct {
 	Amount int64  `json:"amount,omitempty"`
 	// Counted: a Period has its waits.
 	Counted bool `json:"counted,omitempty"`
+}
+
+// Since is the instant from which its latency counts: when it was due, unless it was sent before that.
+func (s *Send) Since() int64 {
+	if s.Due == 0 {
+		return s.Call
+	}
+	return min(s.Due, s.Call)
 }
 
 // Receive is one record delivered to a consumer.

@@ -1,5 +1,5 @@
 // Package load is what real clients do to a cluster during a run: a
-// producer that sends at a steady rate, a reader that follows it, and a fresh
+// producer that sends at a given rate, a reader that follows it, and a fresh
 // reader at the end. Everything goes into a history.
 //
 // A load owns its goroutines and clients; Stop or Close ends them.
@@ -8,6 +8,9 @@
 //
 //	doc.go          this page
 //	load.go         Config, Load, sending
+//	sender.go       giving records to the client when they are due
+//	stored.go       records that are written before the load begins
+//	probe.go        records out of turn, for a wait on quiet topics
 //	rate.go         when records are due, and changing the rate
 //	owed.go         partitions that get another record before the load stops
 //	partitions.go   what each partition has acknowledged, and partitions that are added

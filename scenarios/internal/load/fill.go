@@ -9,10 +9,12 @@ import (
 // fillWindowBytes bounds the bytes of a fill that wait for their acknowledgement, and so the memory that it takes.
 const fillWindowBytes = 32 << 20
 
-// filler asks the sender for one record out of turn.
+// filler is what sets one record apart from its topic's others. A Fill sends them to the sender.
 type filler struct {
-	size int
-	done func(error) // called with the answer
+	size     int         // 0: that of the topic
+	due      int64       // 0: it is sent out of turn
+	isStored bool        // it is written before the load begins
+	done     func(error) // called with the answer; may be nil
 }
 
 // Fill makes the load's producer send records of size bytes, as fast as they are acknowledged, until all fills of the

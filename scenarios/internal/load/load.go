@@ -8,7 +8,6 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -30,6 +29,8 @@ type Config struct {
 	Messages  int64    // over all topics; 0 sends until Stop
 	Keys      int      // keys per topic; more where a partition would get none
 	Large     int64    // so many records on each topic come first with largeSize bytes, which takes time to move
+	// Curve, when not nil, is how the rate changes with time. The topics have the rates of their shapes at its peak.
+	Curve *history.Curve
 	// Holds are counts of records, ascending, after which the sending waits for a
 	// Release.
 	Holds []int64
@@ -60,17 +61,19 @@ type Config struct {
 
 // Shape is the traffic of one topic.
 type Shape struct {
-	Rate  int   // records/s
-	Sizes []int // bytes of a record, in turn, at least what the uid needs
+	Rate        float64  // records/s, before the weight
+	Weight      *float64 // multiplies that rate, and one that is set later; nil: 1
+	Sizes       []int    // bytes of a record, in turn, at least what the uid needs
+	StoredBytes int64    // written before the load begins
 }
 
 // turns says which topic gets the next record, such that each gets its rate and its records are evenly spaced. Topics
 // with the same rate take turns.
 type turns struct {
 	shapes []Shape
-	credit []int // of each topic; the one with most is next
+	credit []float64 // of each topic; the one with most is next
 	seq    []int64
-	rate   int // of all
+	rate   float64 // of all
 }
 
 func newTurns(shapes []Shape) *turns {
@@ -81,22 +84,21 @@ func newTurns(shapes []Shape) *turns {
 
 // reshape changes the rates. The numbering of the records goes on.
 func (t *turns) reshape(shapes []Shape) {
-	t.shapes, t.credit, t.rate = shapes, make([]int, len(shapes)), 0
+	t.shapes, t.credit, t.rate = shapes, make([]float64, len(shapes)), 0
 	for _, s := range shapes {
 		t.rate += s.Rate
 	}
 }
 
-// next gives the topic's place in the list, the number of its record, and the record's size.
-func (t *turns) next() (topic int, seq int64, size int) {
+// next gives the place in the list of the topic whose turn it is.
+func (t *turns) next() (topic int) {
 	for i, s := range t.shapes {
 		if t.credit[i] += s.Rate; t.credit[i] > t.credit[topic] {
 			topic = i
 		}
 	}
 	t.credit[topic] -= t.rate
-	seq, size = t.take(topic)
-	return topic, seq, size
+	return topic
 }
 
 // take gives the number and the size of a topic's next record.
@@ -121,6 +123,7 @@ type Load struct {
 	topics   topicStates
 	groups   groupList
 	owed     owedSlots
+	schedule schedule
 
 	layout          atomic.Pointer[layout]
 	firstPartitions map[string]int // by topic, when the load began
@@ -144,6 +147,8 @@ type Load struct {
 	// fillers are the records of a Fill, and filled the bytes of all that the sender has taken.
 	fillers chan filler
 	filled  atomic.Int64
+	// probes asks for one record out of turn, to the topic at this place in the list.
+	probes chan int
 
 	failOnce sync.Once
 	failed   chan struct{} // closed when a driver has ended by itself
@@ -158,7 +163,7 @@ type Load struct {
 	stopped  bool
 }
 
-// Start begins a load. ctx bounds only the start.
+// Start writes the stored bytes, and begins a load. ctx bounds only the start.
 func Start(ctx context.Context, config Config, recorder *history.Recorder) (*Load, error) {
 	l := &Load{
 		config:   config,
@@ -173,6 +178,7 @@ func Start(ctx context.Context, config Config, recorder *history.Recorder) (*Loa
 		early:    make(chan chan struct{}),
 		suspend:  make(chan chan struct{}),
 		fillers:  make(chan filler),
+		probes:   make(chan int),
 		failed:   make(chan struct{}),
 
 		rateChanged: make(chan struct{}, 1),
@@ -208,9 +214,15 @@ func Start(ctx context.Context, config Config, recorder *history.Recorder) (*Loa
 			return nil, err
 		}
 	}
+	if err := l.store(ctx); err != nil {
+		l.producer.Close()
+		l.stopped = true
+		l.Close()
+		return nil, err
+	}
 	running, cancel := context.WithCancel(context.Background())
 	l.stop = cancel
-	go l.send(running)
+	go newSender(l).run(running)
 	return l, nil
 }
 
@@ -298,85 +310,25 @@ func (l *Load) SendNow(ctx context.Context) error {
 // IsEndless reports a load that neither ends nor holds by itself.
 func (l *Load) IsEndless() bool { return !l.IsBounded() && len(l.config.Holds) == 0 }
 
-// send gives records to the client at the rate, topic by topic in turn, so that
-// a topic's records are evenly spaced. Sends that fell behind, because the
-// machine was busy, are made up for at once.
-func (l *Load) send(ctx context.Context) {
-	defer close(l.sending)
-	pace, holds := l.paceFrom(0), l.config.Holds
-	ticker := time.NewTicker(pace.tick())
-	defer ticker.Stop()
-	for n := int64(0); l.config.Messages == 0 || n < l.config.Messages; {
-		select {
-		case <-ctx.Done():
-			return
-		case done := <-l.early:
-			if l.hasRoom() && (len(holds) == 0 || n < holds[0]) {
-				l.sendOne()
-				n++
-			}
-			close(done)
-		case f := <-l.fillers:
-			l.sendRecord(f)
-		case resume := <-l.suspend:
-			l.await(ctx, resume, &pace)
-		case <-l.rateChanged:
-			pace = l.paceFrom(n)
-			ticker.Reset(pace.tick())
-		case <-ticker.C:
-		}
-		due := pace.due()
-		for ; n < due && (l.config.Messages == 0 || n < l.config.Messages); n++ {
-			if most := l.sentMax.Load(); !l.hasRoom() || most > 0 && l.Sent() >= most {
-				break
-			}
-			holding := len(holds) > 0 && n == holds[0]
-			if holding {
-				holds = holds[1:]
-				l.await(ctx, l.release, &pace)
-				due = pace.due()
-			}
-			if ctx.Err() != nil {
-				return
-			}
-			l.sendOne()
-			if holding {
-				l.resumed <- struct{}{}
-			}
-		}
-	}
-}
-
-// await sends nothing until it is told to go on or ctx ends. No records fall due meanwhile.
-func (l *Load) await(ctx context.Context, goOn <-chan struct{}, pace *pace) {
-	began := time.Now()
-	l.isPaused.Store(true)
-	defer func() {
-		l.isPaused.Store(false)
-		pace.since = pace.since.Add(time.Since(began))
-	}()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-goOn:
-			return
-		case done := <-l.early:
-			close(done)
-		}
-	}
-}
-
-func (l *Load) sendOne() { l.sendRecord(filler{}) }
-
-// sendRecord sends the next record: a steady one when f is zero.
+// sendRecord sends a record to the topic whose turn it is, if any topic has a rate.
 func (l *Load) sendRecord(f filler) {
-	at, seq, size := l.turns.next()
-	for !l.topics.begin(l.config.Topics[at]) { // It is withheld, and the turns will follow in a moment.
-		l.turns.reshape(l.shapes())
-		at, seq, size = l.turns.next()
+	for l.turns.rate > 0 && !l.sendTo(l.turns.next(), f) { // It is withheld, and the turns will follow in a moment.
+		shapes, _ := l.shapes()
+		l.turns.reshape(shapes)
 	}
+	if l.turns.rate == 0 && f.done != nil {
+		f.done(errors.New("no topic with a weight above 0 is left"))
+	}
+}
+
+// sendTo sends the next record of the topic at this place in the list, and reports false if that is withheld.
+func (l *Load) sendTo(at int, f filler) bool {
+	if !l.topics.begin(l.config.Topics[at]) {
+		return false
+	}
+	seq, size := l.turns.take(at)
 	l.produce(l.config.Topics[at], seq, size, f)
+	return true
 }
 
 // produce gives the client a record for which the caller has called topics.begin.
@@ -394,6 +346,8 @@ func (l *Load) produce(topic string, seq int64, size int, f filler) {
 		Key:        p.key,
 		Seq:        seq,
 		CRC:        p.crc,
+		Due:        f.due,
+		Stored:     f.isStored,
 		Idempotent: l.config.Only == "" && !l.config.NoIdempotence,
 		MayRepeat:  l.config.Only == "" && l.config.NoIdempotence,
 		LeaderOnly: l.config.LeaderOnly,

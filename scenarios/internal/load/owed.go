@@ -55,11 +55,9 @@ func (l *Load) sendOwed() {
 	for _, slot := range l.owed.list() {
 		at := slices.Index(l.config.Topics, slot.Topic)
 		for range l.layout.Load().keys[slot.Topic] {
-			if !slices.Contains(l.owed.list(), slot) || !l.hasRoom() || !l.topics.begin(slot.Topic) {
+			if !slices.Contains(l.owed.list(), slot) || !l.hasRoom() || !l.sendTo(at, filler{}) {
 				break
 			}
-			seq, size := l.turns.take(at)
-			l.produce(slot.Topic, seq, size, filler{})
 		}
 	}
 }

@@ -179,10 +179,12 @@ func (l *Load) WaitPartitions(ctx context.Context, bootstrap Bootstrap, n int64)
 			return nil, err
 		}
 	}
+	quiet := prober{load: l, rounds: n, sent: map[int]int64{}}
 	for {
 		if err := l.Err(); err != nil {
 			return nil, err
 		}
+		quiet.probe()
 		isIdle := !l.Sending() || l.isPaused.Load()
 		if len(l.stalled(w, n, 1)) == 0 || isIdle && l.pending.Load() == 0 {
 			return nil, nil

@@ -163,7 +163,7 @@ func TestTheRateChangesAndComesBack(t *testing.T) {
 	l.SetRate(5000)
 	r.must(l.WaitAcked(t.Context(), 1000))
 	if previous := l.SetRate(0); previous != 5000 || l.Rate() != 1 {
-		t.Errorf("from %d back to %d", previous, l.Rate())
+		t.Errorf("from %d back to %v", previous, l.Rate())
 	}
 	if v := r.judge(l); v.Violations() != 0 {
 		t.Errorf("%+v", v)

@@ -2,55 +2,117 @@ package load
 
 import (
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/ister-mq/ister/internal/leaf/sleep"
+	"github.com/ister-mq/ister/scenarios/internal/history"
 )
 
-// pace says how many records are due. Only the sender uses it.
-type pace struct {
-	since    time.Time // moves forward by the time of each pause
-	before   int64     // records that were sent before since
-	interval time.Duration
+// steady is the curve of a rate that does not change.
+var steady = history.NewCurve(history.Point{Rate: 1})
+
+// schedule says when the records of a load are due. Only the sender changes it, and anyone may read it.
+type schedule struct {
+	mu     sync.Mutex
+	offers []history.Offer // guarded by mu, in order of time
+	origin int64           // guarded by mu: the instant of the curve's time 0, which each pause moves forward
+	end    int64           // guarded by mu: when the sender ended; history.Never until then
 }
 
-func (p pace) due() int64 { return p.before + int64(time.Since(p.since)/p.interval) }
-
-func (p pace) tick() time.Duration { return max(p.interval, time.Millisecond) }
-
-// paceFrom gives the sender the rate that was set last. The sender does not catch up on records that it fell behind by
-// at the old rate.
-func (l *Load) paceFrom(sent int64) pace {
-	l.turns.reshape(l.shapes())
-	return pace{since: time.Now(), before: sent, interval: max(time.Second/time.Duration(l.turns.rate), 1)}
-}
-
-// shapes are those of the config, with the rate that was set last. A withheld topic has none.
-func (l *Load) shapes() []Shape {
-	shapes := slices.Clone(l.config.Shapes)
-	if rate := int(l.rate.Load()); rate > 0 {
-		for i := range shapes {
-			shapes[i].Rate = rate
+// open adds an offer of so many records, or of history.Never for no limit, and gives it its origin and its end.
+func (s *schedule) open(offer history.Offer, records int64) history.Offer {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	offer.Origin, offer.To = s.origin, history.Never
+	if offer.Curve == steady {
+		offer.Origin = offer.From
+	}
+	if records < history.Never {
+		offer.To = offer.From
+		if records > 0 {
+			offer.To = min(offer.DueAt(records)+1, history.Never)
 		}
 	}
+	s.offers = append(s.offers, offer)
+	return offer
+}
+
+// close ends the last offer at an instant, unless it has ended before.
+func (s *schedule) close(at int64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	last := &s.offers[len(s.offers)-1]
+	last.To = min(last.To, at)
+}
+
+// postpone moves the rest of the curve by the length of a pause.
+func (s *schedule) postpone(ns int64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.origin += ns
+}
+
+func (s *schedule) finish(at int64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.end = at
+}
+
+// Offers say when the load's records were due. The first begins when the load did. end is when the load has ended, or
+// history.Never.
+func (l *Load) Offers() (offers []history.Offer, end int64) {
+	l.schedule.mu.Lock()
+	defer l.schedule.mu.Unlock()
+	return slices.Clone(l.schedule.offers), l.schedule.end
+}
+
+// shapes are those of the config, with the rate that was set last. A withheld topic has none. The topics have these
+// rates at the peak of the curve.
+func (l *Load) shapes() ([]Shape, *history.Curve) {
+	shapes, curve := slices.Clone(l.config.Shapes), l.config.Curve
+	rate := float64(l.rate.Load())
+	if rate > 0 || curve == nil {
+		curve = steady
+	}
 	for i, topic := range l.config.Topics {
+		if rate > 0 {
+			shapes[i].Rate = rate
+		}
+		if weight := shapes[i].Weight; weight != nil {
+			shapes[i].Rate *= *weight
+		}
 		if l.topics.isWithheld(topic) {
 			shapes[i].Rate = 0
 		}
 	}
-	return shapes
+	return shapes, curve
 }
 
-// Rate is how many records a second it sends to all topics together.
-func (l *Load) Rate() (rate int) {
-	for _, s := range l.shapes() {
-		rate += s.Rate
+// rates are the records a second that each topic gets now.
+func (l *Load) rates() []float64 {
+	shapes, curve := l.shapes()
+	l.schedule.mu.Lock()
+	age := time.Duration(max(l.recorder.Now()-l.schedule.origin, 0))
+	l.schedule.mu.Unlock()
+	level := curve.RateAt(age) / curve.Peak()
+	rates := make([]float64, len(shapes))
+	for i, s := range shapes {
+		rates[i] = s.Rate * level
+	}
+	return rates
+}
+
+// Rate is how many records a second it sends now to all topics together.
+func (l *Load) Rate() (rate float64) {
+	for _, one := range l.rates() {
+		rate += one
 	}
 	return rate
 }
 
-// SetRate sets how many records a second the load sends to each topic. 0 restores the rates that it began with. It
-// returns the value that was set before.
+// SetRate sets how many records a second the load sends to each topic, times its weight. 0 restores the rates that it
+// began with, or its curve, whose time has gone on. It returns the value that was set before.
 func (l *Load) SetRate(rate int64) (previous int64) {
 	previous = l.rate.Swap(rate)
 	sleep.Wake(l.rateChanged)

@@ -35,7 +35,7 @@ var producerSettings = map[string]producerSetting{
 // and franz-go would refuse it.
 func (c *Config) batchOption(bytes int64) kgo.Opt {
 	largest := 0
-	if c.Large > 0 {
+	if c.Large > 0 || c.stores() {
 		largest = largeSize
 	}
 	for _, shape := range c.Shapes {

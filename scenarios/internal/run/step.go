@@ -221,12 +221,25 @@ func (e *engine) inputs(s *spec.Step) (map[string]any, error) {
 func plain(values map[string]any) map[string]any {
 	out := map[string]any{}
 	for name, value := range values {
-		if d, ok := value.(time.Duration); ok {
-			value = d.String()
-		}
-		out[name] = value
+		out[name] = plainValue(value)
 	}
 	return out
+}
+
+func plainValue(value any) any {
+	switch value := value.(type) {
+	case time.Duration:
+		return value.String()
+	case map[string]any:
+		return plain(value)
+	case []any:
+		items := make([]any, len(value))
+		for i, item := range value {
+			items[i] = plainValue(item)
+		}
+		return items
+	}
+	return value
 }
 
 // perform calls the verb and repeats its read until the step's condition holds.

@@ -13,6 +13,7 @@
 //
 //	cluster.go     the cluster section: brokers, links, disks
 //	condition.go   conditions: when, until, expect, refused, guards and criteria
+//	curve.go       an input that is a rate over time
 //	doc.go         this page
 //	expr.go        expressions: compile and evaluate, with github.com/expr-lang/expr
 //	expr_check.go  their static types, and the strict operations that take the place of the library's
@@ -27,6 +28,7 @@
 //	loop.go        repeat and each
 //	meanwhile.go   steps that run beside another, and the guard that they overlapped
 //	nodes.go       reading YAML nodes, and noting problems
+//	object.go      inputs that have members
 //	outcome.go     the outputs that say whether a step did what its verb's name says
 //	params.go      parameters, and the table of their values
 //	parse.go       a file to a Scenario and its aspects

@@ -76,7 +76,12 @@ func (r *reader) checkedTemplate(f Field, node *yaml.Node, scope *stepScope) *Te
 	if t == nil {
 		return nil
 	}
-	if value, constant := t.Constant(); constant {
+	value, isConstant := t.Constant()
+	if f.Type.Kind == KindCurve && len(t.expressions()) == 0 {
+		value, _ = t.Eval(nil) // Only an expression can fail.
+		isConstant = true
+	}
+	if isConstant {
 		if err := f.CheckBounds(value); err != nil {
 			hint := ""
 			if text, isText := value.(string); isText {

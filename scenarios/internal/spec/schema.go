@@ -220,6 +220,13 @@ func inputSchema(f Field) object {
 		out = object{"anyOf": []object{{"type": "array", "items": entry}, entry}}
 	case KindMap:
 		out = object{"type": "object", "additionalProperties": object{"type": []string{"string", "number", "boolean"}}}
+		if f.Type.Elem != nil && f.Type.Elem.Kind == KindObject {
+			out["additionalProperties"] = objectSchema(*f.Type.Elem)
+		}
+	case KindCurve:
+		steady := literalSchema(Field{Type: Type{Kind: KindFloat}, Min: f.Min, Max: f.Max})
+		points := object{"type": "array", "items": objectSchema(*pointsType().Elem), "minItems": 1}
+		out = object{"anyOf": []object{steady, points, expressionSchema()}}
 	case KindStep:
 		out = object{"type": "string", "pattern": stepID.String()}
 	default:

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"gopkg.in/yaml.v3"
 
@@ -27,6 +28,9 @@ const (
 	partitionsDefault = "6"
 	rateDefault       = "100"
 )
+
+// storeTimeout bounds the start of a load that may write stored bytes first.
+const storeTimeout = 10 * time.Minute
 
 // ShortCriteria says what the runner judges at the end of a file of the short form.
 const ShortCriteria = "of each load: partitions that take no record at the end; records lost, duplicated or out of order"
@@ -131,6 +135,14 @@ func (r *reader) loadSteps(root, node *yaml.Node, scope *stepScope) []*Step {
 		warm = "1" // It may send no more than that.
 	}
 	wait := withDefault(nil, "acked", textAt(at, warm))
+	hasOwnTopics := valueOf(node, "per_topic") != nil
+	if hasOwnTopics {
+		steps[0].Timeout = storeTimeout
+	}
+	// Stored records are acknowledged already, and a curve may begin at 0.
+	if hasOwnTopics || valueOf(inputs, "rate").Kind == yaml.SequenceNode {
+		wait = withDefault(nil, "per_partition", textAt(at, "1"))
+	}
 	return append(steps, r.implicit("warm", "See the load flow", waitForLoad, at, wait, scope)...)
 }
 

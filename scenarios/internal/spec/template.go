@@ -176,6 +176,10 @@ func (t *Template) Eval(values Values) (any, error) {
 func (r *reader) templateOf(node *yaml.Node, want Type, scope *stepScope) *Template {
 	t := &Template{line: node.Line, column: node.Column, text: node.Value, typ: want}
 	switch {
+	case want.Kind == KindCurve:
+		return r.curveOf(node, scope)
+	case want.Kind == KindObject:
+		return r.objectOf(t, node, scope)
 	case node.Kind == yaml.SequenceNode && (want.Kind == KindList || want.Kind == KindAny):
 		return r.listOf(t, node, scope)
 	case node.Kind == yaml.MappingNode && (want.Kind == KindMap || want.Kind == KindAny):

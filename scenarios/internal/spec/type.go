@@ -17,6 +17,7 @@ type Kind string
 
 // The kinds. A Duration is written as "200ms"; a StepID names an earlier step. A map has keys of the author's choice,
 // such as the names of settings. The type of an any, such as the JSON of an admin command, is known only in a run.
+// A curve is a number or a list of points.
 const (
 	KindInt      Kind = "int"
 	KindFloat    Kind = "float"
@@ -28,6 +29,7 @@ const (
 	KindObject   Kind = "object"
 	KindMap      Kind = "map"
 	KindAny      Kind = "any"
+	KindCurve    Kind = "curve"
 )
 
 // Type is the static type of a value. Elem is set for lists and maps, Fields for objects.
@@ -57,6 +59,9 @@ type Field struct {
 func (t Type) String() string {
 	switch t.Kind {
 	case KindList, KindMap:
+		if t.Elem.Kind == KindObject {
+			return string(t.Kind) + " of " + objectName(*t.Elem)
+		}
 		return string(t.Kind) + " of " + t.Elem.String()
 	default:
 		return string(t.Kind)
@@ -142,6 +147,8 @@ func typeOf(t reflect.Type) Type {
 		return Type{Kind: KindDuration}
 	case t == stepType:
 		return Type{Kind: KindStep}
+	case t == reflect.TypeFor[Curve]():
+		return Type{Kind: KindCurve}
 	}
 	switch t.Kind() {
 	case reflect.Pointer:
@@ -218,7 +225,7 @@ func ParseScalar(t Type, text string) (any, error) {
 			return nil, fmt.Errorf("%q is not an int", text)
 		}
 		return n, nil
-	case KindFloat:
+	case KindFloat, KindCurve:
 		f, err := userinput.Float(text)
 		if err != nil {
 			return nil, fmt.Errorf("%q is not a number: %w", text, err)
@@ -253,8 +260,11 @@ func (f Field) CheckBounds(value any) error {
 		}
 		return fmt.Errorf("%q is not one of %s", text, strings.Join(f.Enum, ", "))
 	}
+	if f.Type.Kind == KindCurve {
+		return f.checkCurve(value)
+	}
 	if f.Type.Kind != KindInt && f.Type.Kind != KindFloat {
-		return nil
+		return f.Type.checkMembers(value)
 	}
 	n, ok := number(value)
 	if ok && f.Min != nil && n < float64(*f.Min) {

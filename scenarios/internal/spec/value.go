@@ -91,6 +91,16 @@ func SetValue(target, value any) error { return setValue(reflect.ValueOf(target)
 
 func setValue(field reflect.Value, given any) error {
 	switch {
+	case field.Type() == reflect.TypeFor[Curve]():
+		curve, err := curveFrom(given)
+		field.Set(reflect.ValueOf(curve))
+		return err
+	case field.Kind() == reflect.Struct:
+		members, ok := given.(map[string]any)
+		if !ok {
+			return fmt.Errorf("want a mapping, got %T", given)
+		}
+		return FromValue(members, field.Addr().Interface())
 	case field.Kind() == reflect.Slice:
 		list, ok := given.([]any)
 		if !ok {

@@ -54,6 +54,9 @@ func (v *Verb) asWords(value func(string) (string, bool)) func(string) (string, 
 		if f, _ := v.Inputs.Field(name); f.Type.Kind == spec.KindList && strings.HasPrefix(text, "[") {
 			text = strings.ReplaceAll(strings.TrimSuffix(text[1:], "]"), ", ", " ")
 		}
+		if f, _ := v.Inputs.Field(name); f.Type.Kind == spec.KindCurve && strings.Contains(text, "at=") {
+			text = "a curve of"
+		}
 		if name == "config" {
 			text = strings.ReplaceAll(text, " ", " --config ")
 		}

@@ -98,6 +98,7 @@ func (o *order) checkInputs(step *spec.Step) {
 		})
 	}
 	if step.Use == "load.start" {
+		o.checkPerTopic(step)
 		o.checkEntries(step, step.With["settings"], func(name, value string) error {
 			_, err := load.ParseSetting(name, value)
 			return err

@@ -16,16 +16,18 @@ import (
 )
 
 type loadStartInputs struct {
-	ID       string   `json:"id" default:"load" doc:"name of the load in the history"`
-	Topics   []string `json:"topics" doc:"topics, which other loads may use too; default: all that the run has created"`
-	Rate     int64    `json:"rate" default:"30" min:"1" max:"100000" doc:"records per second on each topic; a mirror gets the rate and the sizes of its topic"`
-	Messages int64    `json:"messages" default:"0" min:"0" doc:"records over all topics; 0: until stopped"`
-	Keys     int64    `json:"keys" default:"8" min:"1" max:"100000" doc:"keys per topic, and one more for each partition that would get none"`
-	Size     int64    `json:"size" default:"100" min:"1" max:"1000000" doc:"bytes per record"`
-	Large    int64    `json:"large" default:"0" min:"0" max:"1000000" doc:"first write this many records of 64 KiB to each topic, so that a move takes time"`
-	HoldAt   []int64  `json:"hold_at" doc:"counts of records after which the producer waits for a load.release"`
-	Consume  bool     `json:"consume" default:"true" doc:"also consume the records as they arrive"`
-	Only     string   `json:"only" doc:"the only broker that the clients can reach, as in a network partition; they give a record up after 3s; default: all"`
+	ID       string     `json:"id" default:"load" doc:"name of the load in the history"`
+	Topics   []string   `json:"topics" doc:"topics, which other loads may use too; default: all that the run has created"`
+	Rate     spec.Curve `json:"rate" default:"30" min:"0" max:"100000" doc:"records per second on each topic, or points such as [{at: 0s, rate: 10}, {at: 1m, rate: 40}] between which it changes linearly; a mirror gets the rate and the sizes of its topic"`
+	Messages int64      `json:"messages" default:"0" min:"0" doc:"records over all topics; 0: until stopped"`
+	Keys     int64      `json:"keys" default:"8" min:"1" max:"100000" doc:"keys per topic, and one more for each partition that would get none"`
+	Size     int64      `json:"size" default:"100" min:"1" max:"1000000" doc:"bytes per record"`
+	Large    int64      `json:"large" default:"0" min:"0" max:"1000000" doc:"first write this many records of 64 KiB to each topic, so that a move takes time"`
+	HoldAt   []int64    `json:"hold_at" doc:"counts of records after which the producer waits for a load.release"`
+	Consume  bool       `json:"consume" default:"true" doc:"also consume the records as they arrive"`
+	Only     string     `json:"only" doc:"the only broker that the clients can reach, as in a network partition; they give a record up after 3s; default: all"`
+
+	PerTopic map[string]topicTraffic `json:"per_topic" doc:"by topic name: weight multiplies the rate, size replaces the load's, and stored_bytes are written before the load begins"`
 
 	Producers int64 `json:"producers" default:"1" min:"1" max:"200" doc:"clients that share the rate. Each of several holds up to 1 MiB without an answer, and is passed over while it does"`
 
@@ -45,7 +47,7 @@ type loadStartInputs struct {
 type loadOutputs struct {
 	ID     string `json:"id" doc:"name of the load"`
 	Topics int64  `json:"topics" doc:"how many topics"`
-	Rate   int64  `json:"rate" doc:"records per second on all topics together"`
+	Rate   int64  `json:"rate" doc:"records per second on all topics together at the start, rounded up"`
 	Client string `json:"client" doc:"the client library that it uses"`
 }
 
@@ -148,7 +150,7 @@ type duringOutputs struct {
 
 func init() {
 	define(meta{
-		name: "load.start", risk: spec.Additive, doc: "Produce records at a steady rate, with a consumer that reads them as they arrive.",
+		name: "load.start", risk: spec.Additive, doc: "Produce records at a steady rate or along a curve, with a consumer that reads them as they arrive.",
 		command: "<a Kafka client producing {rate} records/s to each of {topics}>",
 		core:    true, main: "topics",
 	}, loadStart, nil)
@@ -235,12 +237,16 @@ func loadStart(ctx context.Context, env *TrafficEnv, in loadStartInputs) (loadOu
 			return loadOutputs{}, err
 		}
 	}
-	shapes := env.shapesOf(in.Topics, load.Shape{Rate: int(in.Rate), Sizes: []int{int(in.Size)}})
+	shapes, err := loadShapes(env, in)
+	if err != nil {
+		return loadOutputs{}, err
+	}
 	env.Timetable.noteStart(clientKey{load: in.ID}, env.Recorder.Now())
 	l, err := load.Start(ctx, load.Config{
 		ID: in.ID, Only: only, Bootstrap: env.bootstrapFor(in.ID), Topics: in.Topics, Shapes: shapes, Messages: in.Messages, Keys: int(in.Keys), Large: in.Large,
 		Holds: in.HoldAt, Consume: in.Consume, Driver: program, RunDir: env.Dir, Gateway: gateway,
 		LeaderOnly: in.Acks == "1", NoIdempotence: in.Acks == "1" || !in.Idempotent, Compression: in.Compression,
+		Curve:    curveOf(in.Rate),
 		Settings: settings, Producers: int(in.Producers), Frame: owned[schemaWriters](env.ClusterEnv).frame,
 	}, env.Recorder)
 	if err != nil {
@@ -250,7 +256,7 @@ func loadStart(ctx context.Context, env *TrafficEnv, in loadStartInputs) (loadOu
 	if env.MayFold && l.Followed() {
 		owned[folding](env.ClusterEnv).start(env.Recorder, l, foldPlan{from: foldFrom, every: foldEvery})
 	}
-	return loadOutputs{ID: in.ID, Topics: int64(len(in.Topics)), Rate: int64(l.Rate()), Client: l.Library()}, nil
+	return loadOutputs{ID: in.ID, Topics: int64(len(in.Topics)), Rate: wholeRate(l), Client: l.Library()}, nil
 }
 
 // driverOf is the program that runs a load's clients; nil for the runner's own.

@@ -9,7 +9,7 @@ import (
 
 type loadRateInputs struct {
 	Load string `json:"load" doc:"name of the load; default: the only one, or the one called load"`
-	Rate int64  `json:"rate" required:"true" min:"1" max:"100000" doc:"records per second on each topic"`
+	Rate int64  `json:"rate" required:"true" min:"1" max:"100000" doc:"records per second on each topic, times its weight"`
 }
 
 type loadRestoreRateInputs struct {
@@ -48,5 +48,5 @@ func setRate(env *TrafficEnv, id string, rate int64) (loadRateOutputs, error) {
 		return loadRateOutputs{}, err
 	}
 	previous := l.SetRate(rate)
-	return loadRateOutputs{Load: l.ID(), Total: int64(l.Rate()), Previous: previous}, nil
+	return loadRateOutputs{Load: l.ID(), Total: wholeRate(l), Previous: previous}, nil
 }

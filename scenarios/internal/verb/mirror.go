@@ -110,7 +110,7 @@ func readTopic(ctx context.Context, env *ClusterEnv, name string) (mirrored, err
 	})
 	// A partition without a record for a second would show no gap.
 	rate := int(records / int64(mirrorSpan/time.Second))
-	out.shape.Rate = max(out.partitions, min(rate, mirrorRateMax))
+	out.shape.Rate = float64(max(out.partitions, min(rate, mirrorRateMax)))
 	if rate > mirrorRateMax {
 		env.Say(fmt.Sprintf("%s gets %d records a second, its mirror %d", name, rate, mirrorRateMax))
 	}
@@ -169,7 +169,7 @@ func createMirror(ctx context.Context, env *TrafficEnv, name, like string) (full
 		env.shapes = map[string]load.Shape{}
 	}
 	env.shapes[kafka] = m.shape
-	env.Say(fmt.Sprintf("%s is a mirror of %s: %d partitions, %d records a second, settings %v",
+	env.Say(fmt.Sprintf("%s is a mirror of %s: %d partitions, %.0f records a second, settings %v",
 		kafka, like, m.partitions, m.shape.Rate, slices.Sorted(maps.Keys(m.config))))
 	return fullName(kafka), kafka, false, nil
 }

@@ -157,7 +157,7 @@ func (s *soak) window(ctx context.Context, end time.Time) error {
 	}()
 	l, err := load.Start(ctx, load.Config{
 		ID: id, Bootstrap: s.env.bootstrap(), Topics: made.KafkaNames, Keys: 8, Consume: true,
-		Shapes: s.env.Traffic.shapesOf(made.KafkaNames, load.Shape{Rate: int(s.in.Rate), Sizes: []int{100}}),
+		Shapes: s.env.Traffic.shapesOf(made.KafkaNames, load.Shape{Rate: float64(s.in.Rate), Sizes: []int{100}}),
 	}, recorder)
 	if err != nil {
 		return fmt.Errorf("start load %s: %w", id, err)

@@ -122,11 +122,11 @@ func (f *folder) count(waits *Waits, since int64) {
 		}
 	}
 	for _, w := range waits.consume {
-		if s := w.of; !w.open && s.Call > since && edgesBefore(s.Call) == edgesBefore(w.to+1) {
+		if s := w.of; !w.open && !s.Stored && s.Call > since && edgesBefore(s.Call) == edgesBefore(w.to+1) {
 			p := at(s.Return, s.Return)
 			f.Counted[f.sends[s.UID]], p.ConsumeGapMS = true, max(p.ConsumeGapMS, w.ms(f.h.Stops))
 			p.Acked++
-			p.Latencies[roundUp((s.Return-s.Call-f.h.Stops.Within(s.Call, s.Return))/1000)]++
+			p.Latencies[roundUp((s.Return-s.Since()-f.h.Stops.Within(s.Since(), s.Return))/1000)]++
 		}
 	}
 	for _, w := range waits.produce {

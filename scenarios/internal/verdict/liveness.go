@@ -161,8 +161,9 @@ func Observe(h *history.History, load string, start, end, settle int64) Window {
 	return WaitsOf(h, load).Window(start, end, settle)
 }
 
-// count adds the sends of one partition to the window, and returns the latencies of those that overlap it. A send
-// that failed counts until the partition acknowledged again: left out, the worst ones would improve the quantiles.
+// count adds the sends of one partition to the window, and returns the latencies of those that overlap it, each
+// from when it was due. A send that failed counts until the partition acknowledged again: left out, the worst ones
+// would improve the quantiles.
 func (w *Window) count(attempts []attempt, stops history.Stops) (latencies []float64) {
 	next := wait{open: true} // ends at the partition's next ack
 	if len(attempts) > 0 {
@@ -195,7 +196,10 @@ func (w *Window) count(attempts []attempt, stops history.Stops) (latencies []flo
 		if !a.acked() && s.Outcome != history.Pending {
 			w.Errors++
 		}
-		next.from = s.Call
+		if s.Stored {
+			continue
+		}
+		next.from = s.Since()
 		latencies, w.Latency = append(latencies, next.ms(stops)), max(w.Latency, next.certainty())
 	}
 	return latencies

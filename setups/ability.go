@@ -33,6 +33,7 @@ const (
 	AbilityConnections Ability = "connections" // take all Kafka connections of a broker
 	AbilitySlowDisk    Ability = "slow_disk"   // delay the syncs of a broker
 	AbilityBandwidth   Ability = "bandwidth"   // limit what each broker receives
+	AbilityFollow      Ability = "follow"      // start and remove brokers as the cluster wants them
 )
 
 // Abilities lists every ability, with what it is as in "cannot ...".
@@ -66,6 +67,7 @@ var Abilities = []struct {
 	{AbilityConnections, "take all connections of a broker"},
 	{AbilitySlowDisk, "slow a broker's disk down"},
 	{AbilityBandwidth, "limit the link of each broker"},
+	{AbilityFollow, "follow the wanted number of brokers"},
 }
 
 // What is the ability as in "cannot ...".
@@ -102,7 +104,7 @@ func Cannot(setup Setup, ability Ability) *Refused {
 func StartsBrokers(name string, ability Ability) *Refused {
 	switch ability {
 	case AbilityAdd, AbilityStart, AbilityStop, AbilityKill, AbilityPause, AbilityAdmin,
-		AbilityInspect, AbilityAdminister, AbilitySettings:
+		AbilityInspect, AbilityAdminister, AbilitySettings, AbilityFollow:
 		return nil
 	case AbilitySlowDisk:
 		why := "a run delays the syncs only of brokers that are plain processes"

@@ -131,6 +131,9 @@ type Joining struct {
 	// its name, its addresses and an empty disk. "": one more broker.
 	Replaces   string
 	ReplacesID int64
+	// SkipsWait lets Join return as soon as the process of one more broker has begun, so that several start side by
+	// side. A setup may wait all the same.
+	SkipsWait bool
 }
 
 // Orchestrated is a Cluster whose brokers Kubernetes keeps running. Each method says what is wanted, and returns.

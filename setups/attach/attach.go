@@ -121,7 +121,7 @@ func (s Setup) Cannot(ability setups.Ability) *setups.Refused {
 		}
 		refused.Why, refused.Flag = "it did not start the brokers, and no --broker-command is given", "--broker-command"
 		refused.Remedy = "give --broker-command CMD, an executable that does it (the skill attach has an example)"
-	case setups.AbilityAdminister, setups.AbilitySettings, setups.AbilityConnections:
+	case setups.AbilityAdminister, setups.AbilitySettings, setups.AbilityConnections, setups.AbilityFollow:
 		refused.Why = "the cluster is somebody else's, and a run changes only what it can take back"
 		refused.Remedy = "use a setup that starts its own brokers"
 	default:

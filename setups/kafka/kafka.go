@@ -42,6 +42,10 @@ func (s Setup) Cannot(ability setups.Ability) *setups.Refused {
 	case setups.AbilityInspect, setups.AbilityAdminister, setups.AbilityFlags:
 		why := "its brokers are Apache Kafka's, which has other commands and flags"
 		return &setups.Refused{Setup: s.Name(), What: ability.What(), Why: why, Remedy: "use the setup process"}
+	case setups.AbilityFollow:
+		why := "Apache Kafka computes no wanted number, and reports no client load"
+		remedy := "use the setup process, or change the size with the steps of the scenario broker-scaling"
+		return &setups.Refused{Setup: s.Name(), What: ability.What(), Why: why, Remedy: remedy}
 	}
 	return setups.StartsBrokers(s.Name(), ability)
 }

@@ -56,7 +56,7 @@ func (s Setup) Flags() (words []string) {
 // Cannot implements setups.Limited.
 func (s Setup) Cannot(ability setups.Ability) *setups.Refused {
 	switch {
-	case ability == setups.AbilityAdmin, ability == setups.AbilityKill:
+	case ability == setups.AbilityAdmin, ability == setups.AbilityKill, ability == setups.AbilityFollow:
 		return nil
 	case ability == setups.AbilityInspect, ability == setups.AbilityAdminister, ability == setups.AbilitySettings:
 		return nil

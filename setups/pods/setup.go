@@ -46,7 +46,7 @@ func target(options setups.Options) build.Target {
 func (Setup) Cannot(ability setups.Ability) *setups.Refused {
 	switch ability {
 	case setups.AbilityScale, setups.AbilityKill, setups.AbilityAdmin,
-		setups.AbilityInspect, setups.AbilityAdminister, setups.AbilitySettings:
+		setups.AbilityInspect, setups.AbilityAdminister, setups.AbilitySettings, setups.AbilityFollow:
 		return nil
 	}
 	return cannot(ability.What())

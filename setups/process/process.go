@@ -262,7 +262,7 @@ func (c *cluster) Form(ctx context.Context, n int) ([]setups.Broker, error) {
 }
 
 func (c *cluster) Add(ctx context.Context) (setups.Broker, error) {
-	return c.oneMore(ctx, func(*broker) ([]string, error) { return []string{"--join"}, nil })
+	return c.oneMore(ctx, false, func(*broker) ([]string, error) { return []string{"--join"}, nil })
 }
 
 // Join implements setups.Joiner.
@@ -275,7 +275,7 @@ func (c *cluster) Join(ctx context.Context, how setups.Joining) (setups.Broker, 
 		return []string{"--auto-join", "--seed-nodes", c.seeds, "--join-token-file", file}, nil
 	}
 	if how.Replaces == "" {
-		return c.oneMore(ctx, join)
+		return c.oneMore(ctx, how.SkipsWait, join)
 	}
 	b, err := c.find(how.Replaces)
 	if err != nil {
@@ -299,7 +299,9 @@ func (c *cluster) Join(ctx context.Context, how setups.Joining) (setups.Broker, 
 }
 
 // oneMore starts one more broker with further arguments.
-func (c *cluster) oneMore(ctx context.Context, more func(*broker) ([]string, error)) (setups.Broker, error) {
+func (c *cluster) oneMore(
+	ctx context.Context, skipsWait bool, more func(*broker) ([]string, error),
+) (setups.Broker, error) {
 	b, err := c.prepare()
 	if err != nil {
 		return setups.Broker{}, err
@@ -309,6 +311,11 @@ func (c *cluster) oneMore(ctx context.Context, more func(*broker) ([]string, err
 		return setups.Broker{}, err
 	}
 	b.args = append(b.args, args...)
+	if skipsWait {
+		started := b.Broker
+		started.Running = true
+		return started, c.launch(b)
+	}
 	return c.begin(ctx, b)
 }
 

@@ -184,12 +184,11 @@ func (a *api) balance() *adminv1.Balance {
 func (a *api) GetBalance(context.Context, *adminv1.GetBalanceRequest) (*adminv1.GetBalanceResponse, error) {
 	a.c.mu.Lock()
 	defer a.c.mu.Unlock()
-	return &adminv1.GetBalanceResponse{Balance: a.balance()}, nil
-}
-
-// ListMembers lists none, since no member has a goal here.
-func (a *api) ListMembers(context.Context, *adminv1.ListMembersRequest) (*adminv1.ListMembersResponse, error) {
-	return &adminv1.ListMembersResponse{}, nil
+	out := &adminv1.GetBalanceResponse{Balance: a.balance()}
+	if scaling := a.c.setup.Scaling; scaling != nil {
+		return out, scaling.Balance(out)
+	}
+	return out, nil
 }
 
 func (a *api) ListOperations(

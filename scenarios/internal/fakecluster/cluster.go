@@ -10,6 +10,7 @@
 //
 //	cluster.go  the setup: brokers that start, stop and are killed
 //	admin.go    the admin API
+//	scaling.go  brokers that join by themselves and are decommissioned
 //	loss.go     deleting topics and the data of brokers
 //	offsets.go  resetting offsets, and deleting records
 //	leaders.go  what a new leader says of older leader epochs
@@ -68,6 +69,8 @@ type Setup struct {
 	Digests *adminv1.MetadataCheck
 	// OnForm, when set, is given the Kafka cluster, to make it wrong as well.
 	OnForm func(*kfake.Cluster)
+	// Scaling, when set, lets brokers join and be decommissioned, and gives the wanted number.
+	Scaling *Scaling
 }
 
 // Name implements setups.Setup; it takes the place of the real one.
@@ -86,7 +89,12 @@ func (s Setup) Cannot(ability setups.Ability) *setups.Refused {
 
 // New implements setups.Setup.
 func (s Setup) New(_ context.Context, options setups.Options) (setups.Cluster, error) {
-	return &cluster{setup: s, dir: options.Dir, topics: map[string]*topic{}, tombstones: map[int32]bool{}, looks: map[uint64]int{}}, nil
+	c := &cluster{setup: s, dir: options.Dir, topics: map[string]*topic{}, tombstones: map[int32]bool{}, looks: map[uint64]int{}}
+	if s.Scaling != nil {
+		s.Scaling.cluster = c
+		return joining{cluster: c, nextRack: new("")}, nil
+	}
+	return c, nil
 }
 
 type cluster struct {
@@ -118,6 +126,8 @@ type node struct {
 	id     int32
 	state  adminv1.Node_State
 	voter  bool
+	goal   string
+	rack   string
 	port   int // of Kafka
 	server *httptest.Server
 }

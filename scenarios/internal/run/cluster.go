@@ -100,7 +100,8 @@ func (e *engine) noteChange(seen *observed) {
 	if hasRunCommand || (isRequest || s.Use == "admin") && !isFault && s.Verb.Risk != spec.ReadOnly {
 		e.hasChanged = true
 		asks := fmt.Sprint(with["command"], with["step"])
-		e.hasCancelled = e.hasCancelled || strings.Contains(asks, "cancel") || with["cancel"] == true
+		mayCancel := strings.Contains(asks, "cancel") || with["cancel"] == true || s.Use == verb.FollowVerb
+		e.hasCancelled = e.hasCancelled || mayCancel
 		e.hasRunCommand = e.hasRunCommand || hasRunCommand
 		e.hasFailedCommand = e.hasFailedCommand || out["exit_code"] != nil && out["exit_code"] != int64(0)
 		e.hasGivenUp = with["await"] == true && out["exit_code"] != int64(0)

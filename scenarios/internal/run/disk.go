@@ -57,6 +57,11 @@ func brokersOf(s *spec.Scenario, aspects []string) int {
 		if step.Use == "broker.start" || step.Use == "broker.join" {
 			brokers++
 		}
+		if step.Use == verb.FollowVerb {
+			most, _ := step.With["max"].Constant()
+			n, _ := most.(int64) // That of an expression is not known yet.
+			brokers = max(brokers, int(n))
+		}
 	}
 	return brokers
 }

@@ -53,7 +53,7 @@ func (e *engine) withoutEffect(l *lasting) string {
 // storeWitnesses are the verbs that can use the remote store, or tell of it, although the file creates no tiered topic.
 var storeWitnesses = []string{
 	"admin", "hand.run", "app.start", "cluster.health", "health.verify", "brokers.metric",
-	"broker.start", "broker.join", "broker.restart", "cluster.restart",
+	"broker.start", "broker.join", "broker.restart", "cluster.restart", verb.FollowVerb,
 }
 
 // mayMeetStore reports that some step of a file could notice a fault of the remote store.

@@ -51,6 +51,11 @@
 //	admin_risk.go    its risk, and what a step may not run
 //	stages.go        cluster.preflight, onboarding and scale-in: by stages
 //	scaling.go       broker.join, cluster.decommission: without a hand
+//	follow.go        cluster.follow: reads the wanted number, and has a scaler follow it
+//	follow_join.go   the scaler that starts and decommissions brokers
+//	follow_pods.go   the scaler that sets the number of pods
+//	follow_hpa.go    the formula of the Kubernetes HPA
+//	follow_record.go the outputs of cluster.follow
 //	app*.go          app.*: the user's own program, fed, disturbed and judged
 //	protocol.go      protocol.*: faults in front of the user's program, at moments of the Kafka protocol
 //	applications.go  clients that run during a restore

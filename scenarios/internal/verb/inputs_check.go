@@ -89,6 +89,9 @@ func (o *order) checkInputs(step *spec.Step) {
 	if step.Use == adminVerb {
 		o.checkAdmin(step)
 	}
+	if step.Use == FollowVerb {
+		o.checkFollow(step)
+	}
 	if takesSettings(step) {
 		o.checkEntries(step, step.With["settings"], func(name, value string) error {
 			if step.Use == "broker.start" && !isFlag(name) {

@@ -22,6 +22,7 @@ var alone = []string{
 // reportUnderWay are the verbs that call underWay themselves, since their effect begins well after they are called.
 var reportUnderWay = []string{
 	"broker.unload", "brokers.rebalance", "cluster.decommission", "groups.rebalance", "hand.run", "topic.move",
+	FollowVerb,
 }
 
 // Span is the time in which a step has its effect, which can be much shorter than the step: a rebalance begins when

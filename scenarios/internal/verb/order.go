@@ -103,7 +103,7 @@ func (o *order) pass(step *spec.Step) {
 	v, _ := Lookup(step.Use)
 	setsSize := step.Use == clusterStarter && (step.With["brokers"] != nil || step.With["least"] != nil)
 	adds := slices.Contains(v.Needs, setups.AbilityAdd) || slices.Contains(v.Needs, setups.AbilityJoin)
-	o.mayAddBroker = o.mayAddBroker || setsSize || adds || isAmong([]string{"pods.", "chaos.soak"}, step.Use)
+	o.mayAddBroker = o.mayAddBroker || setsSize || adds || isAmong([]string{"pods.", "chaos.soak", FollowVerb}, step.Use)
 }
 
 func (s *startedNames) add(step *spec.Step, p prerequisite) {

@@ -37,8 +37,7 @@ func init() {
 		command: "kubectl scale statefulset/ister --replicas={brokers} && kubectl rollout status statefulset/ister",
 		note:    "{ready} brokers",
 	}, func(ctx context.Context, env *ProcessEnv, in podScaleInputs) (podOutputs, error) {
-		names := namesOf(env.Cluster.Brokers())
-		defer env.takeProcesses(names[min(len(names), int(in.Brokers)):]...)(false)
+		defer takePodsBeyond(env, int(in.Brokers))(false)
 		return orchestrate(ctx, env, in.Within, func(c setups.Orchestrated) error { return c.Scale(ctx, int(in.Brokers)) })
 	}, nil)
 	define(meta{
@@ -57,6 +56,12 @@ func init() {
 		defer env.takeProcesses(in.Broker)(false)
 		return orchestrate(ctx, env, in.Within, func(c setups.Orchestrated) error { return c.Lose(ctx, in.Broker, in.Disk) })
 	}, nil)
+}
+
+// takePodsBeyond is takeProcesses for the pods that end if only so many are wanted.
+func takePodsBeyond(env *ProcessEnv, wanted int) (release func(mustRun bool)) {
+	names := namesOf(env.Cluster.Brokers())
+	return env.takeProcesses(names[min(len(names), wanted):]...)
 }
 
 // orchestrate has Kubernetes change something, and waits until it has.

@@ -77,9 +77,9 @@ func init() {
 }
 
 func join(ctx context.Context, env *ProcessEnv, in joinInputs) (joinOutputs, error) {
-	joiner, ok := setups.As[setups.Joiner](env.Cluster)
-	if !ok {
-		return joinOutputs{}, &EnvironmentError{errors.New("brokers of this setup cannot join by themselves")}
+	joiner, err := joinerOf(env.ClusterEnv)
+	if err != nil {
+		return joinOutputs{}, err
 	}
 	token, err := perform(ctx, env.ClusterEnv, ops.CreateJoinToken, ops.JoinTokenInput{Uses: int32(in.Brokers)})
 	if err != nil {
@@ -96,16 +96,9 @@ func join(ctx context.Context, env *ProcessEnv, in joinInputs) (joinOutputs, err
 	}
 	var live map[string]string
 	for range in.Brokers {
-		b, err := valueInTurn(ctx, env, func() (_ setups.Broker, err error) {
-			if live, err = env.configure(cmp.Or(in.Replaces, nextBroker(env.ClusterEnv)), in.ownSettings); err != nil {
-				return setups.Broker{}, err
-			}
-			env.LookForExits() // The new process may take the name of one that has crashed.
-			defer env.LookForExits()
-			return joiner.Join(ctx, how)
-		})
-		if err != nil {
-			return out, &EnvironmentError{fmt.Errorf("start a broker: %w", err)}
+		var b setups.Broker
+		if b, live, err = startJoining(ctx, env, joiner, how, in.ownSettings); err != nil {
+			return out, err
 		}
 		out.Names = append(out.Names, b.Name)
 	}
@@ -135,6 +128,32 @@ func join(ctx context.Context, env *ProcessEnv, in joinInputs) (joinOutputs, err
 		out.ShareMS = since(start)
 	}
 	return out, err
+}
+
+func joinerOf(env *ClusterEnv) (setups.Joiner, error) {
+	joiner, ok := setups.As[setups.Joiner](env.Cluster)
+	if !ok {
+		return nil, &EnvironmentError{errors.New("brokers of this setup cannot join by themselves")}
+	}
+	return joiner, nil
+}
+
+// startJoining starts one broker that joins by itself. It returns the settings that are left for alterSettings.
+func startJoining(
+	ctx context.Context, env *ProcessEnv, joiner setups.Joiner, how setups.Joining, own ownSettings,
+) (b setups.Broker, live map[string]string, err error) {
+	b, err = valueInTurn(ctx, env, func() (_ setups.Broker, err error) {
+		if live, err = env.configure(cmp.Or(how.Replaces, nextBroker(env.ClusterEnv)), own); err != nil {
+			return setups.Broker{}, err
+		}
+		env.LookForExits() // The new process may take the name of one that has crashed.
+		defer env.LookForExits()
+		return joiner.Join(ctx, how)
+	})
+	if err != nil {
+		return b, nil, &EnvironmentError{fmt.Errorf("start a broker: %w", err)}
+	}
+	return b, live, nil
 }
 
 // awaitInService waits and judges as `ister admin brokers add --wait` does.
@@ -215,8 +234,7 @@ func decommission(ctx context.Context, env *ClusterEnv, in decommissionInputs) (
 	for flip := int64(0); flip < in.Flips && !gone; flip++ {
 		for _, back := range []bool{false, true} {
 			err := ask(ops.DecommissionInput{NodeIDs: request.NodeIDs, Cancel: back})
-			isTooLate := client.IsReason(err, "NODE_STATE_CONFLICT") || client.IsReason(err, "NODE_REMOVED")
-			if gone = back && !in.Cancel && isTooLate; err != nil && !gone {
+			if gone = back && !in.Cancel && isTooLateToCancel(err); err != nil && !gone {
 				return out, fmt.Errorf("decommission %s, taken back %v: %w", strings.Join(in.Brokers, ", "), back, err)
 			}
 		}
@@ -257,6 +275,10 @@ func decommission(ctx context.Context, env *ClusterEnv, in decommissionInputs) (
 		}
 	}
 	return out, nil
+}
+
+func isTooLateToCancel(err error) bool {
+	return client.IsReason(err, "NODE_STATE_CONFLICT") || client.IsReason(err, "NODE_REMOVED")
 }
 
 func isDrainBegun(d *adminv1.Departure) bool {

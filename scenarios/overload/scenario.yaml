@@ -59,7 +59,7 @@ aspects:
       - {id: sampled, title: "small records that were measured", that: small.in_flight >= 500}
       - {id: baseline, title: "small records before the overload", that: small_verify.baseline_records >= 500}
     criteria:
-      - {id: lead, title: "p99 of the heavy producers, as a multiple of the small producer's", that: heavy.p99_ms / small.p99_ms >= params.lead_min, timed: true, detail: "${heavy.p99_ms} ms and ${small.p99_ms} ms"}
+      - {id: lead, title: "p99 of the heavy producers, as a multiple of the small producer's", that: heavy.sent_p99_ms / small.p99_ms >= params.lead_min, timed: true, detail: "${heavy.sent_p99_ms} ms and ${small.p99_ms} ms"}
       # The ratio above gets easier as the heavy producers get slower. This bound does not.
       - id: delay
         title: p99 of the small producer above its own before the overload, ms

@@ -54,3 +54,23 @@ func TestLintTakesCurvesFractionsAndFullNames(t *testing.T) {
 		}
 	}
 }
+
+func TestLintTellsAnObjectiveThatCannotWork(t *testing.T) {
+	t.Parallel()
+	for objective, want := range map[string]string{
+		"{window: 5s}":                "has no bound",
+		"{p99_ms: 9, window: 0s}":     "expected at least 100ms",
+		"{rate_share: 99}":            "above the maximum 1",
+		"{p99_ms: -1}":                "below the minimum 0",
+		"{lag_ms: 9}":                 "needs a consumer",
+		"{p99_ms: 9, broker_rate: 0}": "leave it out for no oracle",
+		"{p99_ms: 9, brokers_min: 3}": "give broker_rate too",
+		"{p99_ms: 9, load: day}":      "no earlier load.start starts the load day",
+	} {
+		file := shortFile(t, "load: {consume: false}\nsteps: [{load.objective: "+objective+"}]\n")
+		code, out, _ := scenario(t, fakecluster.Setup{}, "lint", file)
+		if code != 2 || strings.Count(out, "\n") != 1 || !strings.Contains(out, want) {
+			t.Errorf("%s\nexit %d: %swant %s", objective, code, out, want)
+		}
+	}
+}

@@ -83,6 +83,7 @@ func (e *engine) prepare(ctx context.Context) bool {
 		RunID: e.record.ID, Seed: e.options.Seed, Dir: e.dir, Brokers: s.Brokers, Topics: e.plannedTopics(), Cluster: cluster, Recorder: recorder, TLS: secure, Token: token,
 		SlowsStore:    uses(s, "store.slow"),
 		StartsGroups:  uses(s, "groups.start"),
+		CountsBrokers: uses(s, verb.ObjectiveVerb),
 		MayFold:       verb.MayFold(s.AllSteps()),
 		UpgradeBinary: e.options.UpgradeBinary, Versions: e.record.Versions,
 		Say: func(text string) { e.log.Add(runfile.Event{Kind: runfile.StepSays, Text: text}) },

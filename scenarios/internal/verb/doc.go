@@ -81,6 +81,8 @@
 //	load_wait.go     load.wait, and the errors that a producer has met
 //	load_refused.go  waits that refused sends explain
 //	load_shapes.go   the rate, the record size and the stored bytes of each topic of a load
+//	load_objective.go load.objective: bounds on a load in each window of its life
+//	broker_counts.go how many brokers ran when, for that verb
 //	load_rate.go     load.rate: a spike
 //	load_traffic.go  load.traffic: throughput, and its shares by broker
 //	bandwidth.go     cluster.bandwidth: a limited link for each broker

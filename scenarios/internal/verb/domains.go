@@ -92,6 +92,7 @@ var domains = map[string]*spec.Domain{
 	"given_up_with":              kafkaError,
 	"health.verify status":       healthStatus,
 	"health.verify hidden":       {What: "thing that health hides", Values: []string{"writes", "connections"}},
+	"missed_bounds":              {What: "bound", Values: objectiveBounds},
 	"cluster.add_node role":      {What: "role in the quorum", Values: []string{"voter", "learner", "none"}},
 	"message.compare codecs":     {What: "codec", Values: []string{"none", "gzip", "snappy", "lz4", "zstd"}},
 }

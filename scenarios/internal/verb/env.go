@@ -40,6 +40,8 @@ type Config struct {
 	SlowsStore bool
 	// StartsGroups says that a step starts consumer groups.
 	StartsGroups bool
+	// CountsBrokers says that a step needs to know how many brokers ran during a load.
+	CountsBrokers bool
 	// MayFold lets a long history be folded: see the function of that name.
 	MayFold bool
 	// Say reports progress within a step, in one short line.

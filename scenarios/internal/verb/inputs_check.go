@@ -107,6 +107,9 @@ func (o *order) checkInputs(step *spec.Step) {
 			return err
 		})
 	}
+	if step.Use == ObjectiveVerb {
+		o.checkObjective(step)
+	}
 	if step.Use == "topic.create" {
 		o.checkEntries(step, step.With["config"], topicSettings().check)
 	}

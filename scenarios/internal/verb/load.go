@@ -105,9 +105,9 @@ type verifyOutputs struct {
 	Violations      int64   `json:"violations" doc:"all violations together, except what idempotent: false allows"`
 	FirstViolation  string  `json:"first_violation" doc:"the most severe violation, in words"`
 	BaselineRecords int64   `json:"baseline_records" doc:"acknowledged before the first disturbance"`
-	BaselineP99MS   float64 `json:"baseline_p99_ms" doc:"99th percentile of acknowledgement time before it"`
+	BaselineP99MS   float64 `json:"baseline_p99_ms" doc:"p99_ms before it"`
 	GapMS           float64 `json:"produce_gap_ms" doc:"longest time in which a partition had a send in flight and acknowledged nothing"`
-	P50MS           float64 `json:"p50_ms" doc:"median acknowledgement time"`
+	P50MS           float64 `json:"p50_ms" doc:"median time from when a record was due to its acknowledgement"`
 	P99MS           float64 `json:"p99_ms" doc:"99th percentile of it"`
 	P999MS          float64 `json:"p999_ms" doc:"99.9th percentile of it"`
 	sendErrors
@@ -137,10 +137,11 @@ type duringOutputs struct {
 	Errors       int64   `json:"errors" doc:"sends that ended without an acknowledgement"`
 	ProduceGapMS float64 `json:"produce_gap_ms" doc:"longest time in which a partition had a send in flight and acknowledged nothing"`
 	ConsumeGapMS float64 `json:"consume_gap_ms" doc:"longest time from an acknowledgement to the delivery"`
-	P99MS        float64 `json:"p99_ms" doc:"99th percentile of acknowledgement time"`
+	P99MS        float64 `json:"p99_ms" doc:"99th percentile of the time from when a record was due to its acknowledgement"`
 	LastedMS     float64 `json:"lasted_ms" doc:"how long the disturbance lasted"`
 
 	SlowestShare *float64 `json:"slowest_share" doc:"acknowledged for the slowest producer, as a share of the mean; no value with one producer, or if nothing was acknowledged"`
+	SentP99MS    *float64 `json:"sent_p99_ms" doc:"p99_ms from when a producer took each record, without the time in which all were passed over; no value with one producer"`
 	sendErrors
 
 	AtLeast []string `json:"at_least" doc:"outputs that are only lower bounds, as a gap was still open or none was seen; upper bounds on them fail"`
@@ -240,6 +241,13 @@ func loadStart(ctx context.Context, env *TrafficEnv, in loadStartInputs) (loadOu
 	shapes, err := loadShapes(env, in)
 	if err != nil {
 		return loadOutputs{}, err
+	}
+	if env.CountsBrokers {
+		counter, err := counterFor(env, in)
+		if err != nil {
+			return loadOutputs{}, err
+		}
+		owned[brokerCounts](env.ClusterEnv).start(ctx, in.ID, counter, env.Recorder.Now)
 	}
 	env.Timetable.noteStart(clientKey{load: in.ID}, env.Recorder.Now())
 	l, err := load.Start(ctx, load.Config{
@@ -399,12 +407,15 @@ func loadDuring(ctx context.Context, env *TrafficEnv, in duringInputs) (duringOu
 	if during.lasts {
 		atLeast = append(atLeast, "lasted_ms")
 	}
-	var slowest *float64
+	var slowest, sentP99 *float64
 	if l != nil && l.Producers() > 1 {
 		share, isKnown := verdict.SlowestShare(env.Recorder.Live(), in.Load, l.Producers(), during.start, during.end)
 		if isKnown {
 			slowest = new(math.Floor(share*1000) / 1000)
 		}
+		sent := verdict.ObserveSent(env.Recorder.Live(), in.Load, during.start, during.end)
+		sentP99 = new(tenth(sent.P99MS))
+		atLeast = atLeast.with(sent.Latency, "sent_p99_ms")
 	}
 	var met sendErrors
 	if l != nil {
@@ -420,7 +431,8 @@ func loadDuring(ctx context.Context, env *TrafficEnv, in duringInputs) (duringOu
 	return duringOutputs{
 		InFlight: int64(w.InFlight), Acked: int64(w.Acked), AckedBefore: int64(w.AckedBefore), AckedAfter: int64(w.AckedAfter), Errors: int64(w.Errors),
 		ProduceGapMS: tenth(w.ProduceGapMS), ConsumeGapMS: tenth(w.ConsumeGapMS), P99MS: tenth(w.P99MS), LastedMS: tenth(lasted),
-		SlowestShare: slowest, sendErrors: met, AtLeast: atLeast, Unhindered: refusedOutputs(l, w),
+		SlowestShare: slowest, SentP99MS: sentP99,
+		sendErrors: met, AtLeast: atLeast, Unhindered: refusedOutputs(l, w),
 	}, err
 }
 

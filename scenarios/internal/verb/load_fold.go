@@ -29,7 +29,7 @@ var (
 		"admin.read", "broker.", "brokers.", "build.", "capture.", "chaos.kill", "cluster.", "connections.", "disk.",
 		"epochs.", "health.", "load.", "metadata.", "network.", "replicas.", "run.", "topic.", "upgrade.",
 	}
-	unfoldedVerbs = []string{"load.traffic", "topic.delete"}
+	unfoldedVerbs = []string{ObjectiveVerb, "load.traffic", "topic.delete"}
 	// A span knows neither the age nor the producer of each record, and periods end only where disturbances begin or end.
 	unfoldedInputs = []string{"config", "retention_bytes", "like", "producers", "skip"}
 )

@@ -74,6 +74,7 @@ type order struct {
 	earlier      map[*spec.Step]bool
 	uses         map[string]bool
 	started      []startedNames // by the index in prerequisites
+	loadStarts   []*spec.Step
 	racks        map[string]bool
 	hasOpenRack  bool // Some rack is known only in a run.
 	mayAddBroker bool
@@ -90,6 +91,9 @@ type startedNames struct {
 func (o *order) pass(step *spec.Step) {
 	o.earlier[step] = true
 	o.uses[step.Use] = true
+	if step.Use == "load.start" {
+		o.loadStarts = append(o.loadStarts, step)
+	}
 	for i, p := range prerequisites {
 		if step.Use == p.starter {
 			o.started[i].add(step, p)

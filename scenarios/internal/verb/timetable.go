@@ -60,11 +60,16 @@ func (t *Timetable) noteStart(key clientKey, now int64) {
 	}
 }
 
-// startedAfter reports that clients began only when a disturbance was over. What they have met says nothing about it.
-func (t *Timetable) startedAfter(key clientKey, w window) bool {
+// startOf is the instant of noteStart, or 0.
+func (t *Timetable) startOf(key clientKey) int64 {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.clients[key] > w.end
+	return t.clients[key]
+}
+
+// startedAfter reports that clients began only when a disturbance was over. What they have met says nothing about it.
+func (t *Timetable) startedAfter(key clientKey, w window) bool {
+	return t.startOf(key) > w.end
 }
 
 // NoteMeasured adds a window.

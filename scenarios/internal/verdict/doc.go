@@ -19,6 +19,8 @@
 //	liveness.go            gaps, latencies and windows around disturbances
 //	attempt_index.go       which sends of a partition concern a window
 //	coverage.go            which partitions had traffic when, and the gaps of all loads
+//	objective.go           bounds on a load in each window of its life
+//	broker_time.go         the time that brokers ran, and that an oracle would have needed
 //	share.go               how evenly the producers of a load were served
 //	traffic.go             which brokers acknowledged the records of a load
 //	fold.go                which records may leave a long history, and the checks of what stands for them

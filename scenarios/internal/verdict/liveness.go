@@ -299,16 +299,28 @@ func produceGaps(attempts []attempt) []wait {
 // deliveryWaits lists the times from each ack until a plain reader had come to its record. It may have passed over
 // one that compaction or retention took. Without a reader there are none.
 func deliveryWaits(h *history.History, now int64) []wait {
-	progress := map[history.Slot][]*history.Receive{} // each farther than those before
-	for i := range h.Receives {
-		r := &h.Receives[i]
-		if seen := progress[r.Slot]; r.Subscription == "" && (len(seen) == 0 || r.Offset > seen[len(seen)-1].Offset) {
-			progress[r.Slot] = append(seen, r)
-		}
-	}
+	progress := progressOf(h, "")
 	if len(progress) == 0 {
 		return nil
 	}
+	return waitsForReader(h, progress, now)
+}
+
+// progressOf lists the deliveries to one subscription by partition, each farther than those before.
+func progressOf(h *history.History, subscription string) map[history.Slot][]*history.Receive {
+	progress := map[history.Slot][]*history.Receive{}
+	for i := range h.Receives {
+		r := &h.Receives[i]
+		seen := progress[r.Slot]
+		if r.Subscription == subscription && (len(seen) == 0 || r.Offset > seen[len(seen)-1].Offset) {
+			progress[r.Slot] = append(seen, r)
+		}
+	}
+	return progress
+}
+
+// waitsForReader lists the times from each ack until a reader with this progress had come to its record.
+func waitsForReader(h *history.History, progress map[history.Slot][]*history.Receive, now int64) []wait {
 	var waits []wait
 	for i := range h.Sends {
 		s := &h.Sends[i]

@@ -10,6 +10,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/operation"
 	"github.com/ister-mq/ister/broker/internal/placement"
 	"github.com/ister-mq/ister/broker/internal/refusal"
+	"github.com/ister-mq/ister/broker/internal/sizing"
 )
 
 // Backend is the node behind the API. Its methods may be called from many
@@ -59,6 +60,8 @@ type Backend interface {
 	Check(ctx context.Context, question membership.Question) (membership.Check, error)
 	// Standing is what is known of the members without asking them. Complete on the controller only.
 	Standing() membership.Evidence
+	// BrokersWanted is the controller's latest decision on the cluster's size. Other nodes have none.
+	BrokersWanted() (sizing.Wish, bool)
 	// Onboard and ScaleIn take a step that a person asks for, and return where the node stands.
 	Onboard(ctx context.Context, step membership.StageRequest) (membership.Onboarding, error)
 	ScaleIn(ctx context.Context, step membership.StageRequest) (membership.ScaleIn, error)

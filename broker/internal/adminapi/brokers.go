@@ -101,7 +101,7 @@ func (s brokersService) GetBalance(
 ) (*adminv1.GetBalanceResponse, error) {
 	w := s.backend.World()
 	now := placement.MeasureWorld(w)
-	out := &adminv1.GetBalanceResponse{Balance: balance(now)}
+	out := &adminv1.GetBalanceResponse{Balance: balance(now), Wanted: s.brokersWanted()}
 	s.addClientLoads(out.GetBalance().GetBrokers())
 	if request.GetCheck() {
 		out.Findings = findings(s.loadFindings(w, now))

@@ -25,6 +25,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/operation"
 	"github.com/ister-mq/ister/broker/internal/placement"
 	"github.com/ister-mq/ister/broker/internal/refusal"
+	"github.com/ister-mq/ister/broker/internal/sizing"
 	"github.com/ister-mq/ister/broker/internal/verify"
 	"github.com/ister-mq/ister/internal/leaf/certs"
 )
@@ -393,6 +394,8 @@ func (n *fakeNode) evidence(ctx context.Context) membership.Evidence {
 func (n *fakeNode) Check(ctx context.Context, q membership.Question) (membership.Check, error) {
 	return membership.Judge(n.evidence(ctx), q)
 }
+
+func (n *fakeNode) BrokersWanted() (sizing.Wish, bool) { return sizing.Wish{}, false }
 
 func (n *fakeNode) Standing() membership.Evidence {
 	e := n.evidence(context.Background())

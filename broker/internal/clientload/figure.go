@@ -39,6 +39,12 @@ type Figure struct {
 	Unknown  Reason   `json:"unknown,omitempty"`
 }
 
+// Work is the clients' use of a broker's disk time and CPU, whichever resource its Figure names.
+type Work struct {
+	Disk float64 `json:"disk,omitempty"`
+	CPU  float64 `json:"cpu,omitempty"`
+}
+
 // IsKnown reports whether Ratio is the load.
 func (f Figure) IsKnown() bool { return f.Resource != "" }
 

@@ -52,6 +52,8 @@ type heartbeatAnswer struct {
 	Age time.Duration `json:"age,omitempty"`
 	// Lease is the length of the lease, if that is not the usual one. See latency.go.
 	Lease time.Duration `json:"lease,omitempty"`
+	// BrokersNeeded is where the next controller's sizing begins. It is 0 until this one has decided.
+	BrokersNeeded int32 `json:"brokers_needed,omitempty"`
 }
 
 // lease is the length of the lease that the response grants, before Age is taken off.
@@ -71,6 +73,7 @@ var verbHeartbeat = verb[heartbeat, heartbeatAnswer]{
 		}
 		age := term.proofAge()
 		answer, err := term.hear(h)
+		answer.BrokersNeeded = term.brokersNeeded.Load()
 		if !plantUnprovenLease {
 			// Nodes of earlier releases do not read Age, so they are told in their own words that nothing is left.
 			answer.Age, answer.Unreached = max(answer.Age, age), answer.Unreached || age >= answer.lease(term.plane.timing)
@@ -301,6 +304,9 @@ func (p *Plane) beatOnce(ctx context.Context, h heartbeat, bound time.Duration) 
 	answer, err := askOnce(p, ctx, verbHeartbeat, h)
 	if err != nil {
 		return answer, err
+	}
+	if answer.BrokersNeeded > 0 {
+		p.brokersNeeded.Store(answer.BrokersNeeded)
 	}
 	if plantLateLease {
 		sent = time.Since(p.born)

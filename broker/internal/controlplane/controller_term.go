@@ -14,6 +14,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/operation"
 	"github.com/ister-mq/ister/broker/internal/quorum"
 	"github.com/ister-mq/ister/broker/internal/refusal"
+	"github.com/ister-mq/ister/broker/internal/sizing"
 	"github.com/ister-mq/ister/internal/leaf/awake"
 	"github.com/ister-mq/ister/internal/leaf/sleep"
 )
@@ -49,6 +50,9 @@ type controllerTerm struct {
 	pressured pressureCache
 	overdue   atomic.Int32 // operation.Observations.Overdue
 	hasStop   atomic.Bool  // a node has stepped down since the last look at preferred leaders
+	// wish and brokersNeeded are the latest decision on the cluster's size.
+	wish          atomic.Pointer[sizing.Wish]
+	brokersNeeded atomic.Int32
 	// awake measures the silence of nodes. While this process stood still, it could not have heard them.
 	awake awake.Clock
 
@@ -144,6 +148,7 @@ func (p *Plane) hold(ctx context.Context) error {
 	term.whenServed(ctx, term.pursue)
 	term.whenServed(ctx, term.balance)
 	term.whenServed(ctx, term.notePeaks)
+	term.whenServed(ctx, term.size)
 	term.whenServed(ctx, term.rebuild)
 	term.whenServed(ctx, term.watchListeners)
 	<-ctx.Done()

@@ -27,6 +27,7 @@
 // Files:
 //
 //	peaks.go            the voters' memory of the last day's traffic
+//	sizing.go           the number of brokers that the controller wants
 //	plane.go            Plane: Config, Start, Close, the view of the node
 //	types.go            timing, and errors with exit statuses
 //	identity.go         the identity file and the lock of the data directory

@@ -7,6 +7,7 @@ import (
 
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/placement"
+	"github.com/ister-mq/ister/broker/internal/sizing"
 	"github.com/ister-mq/ister/broker/internal/traffic"
 	"github.com/ister-mq/ister/internal/leaf/sleep"
 )
@@ -59,6 +60,9 @@ type peakNews struct {
 	Peaks   []traffic.Peak `json:"peaks,omitempty"`
 	Source  peakSource     `json:"source"`
 	Through uint64         `json:"through,omitempty"`
+	// Demands is a part of the sizing's memory. DemandsFrom is the controller's time up to which the voter has that.
+	Demands     sizing.News `json:"demands,omitzero"`
+	DemandsFrom time.Time   `json:"demands_from,omitzero"`
 }
 
 var verbPeaks = verb[peakNews, peakNews]{
@@ -69,7 +73,11 @@ var verbPeaks = verb[peakNews, peakNews]{
 		news := peakNews{Source: peakSource{term.self, term.began}}
 		if given.Source != news.Source {
 			given.Through = 0
+			given.DemandsFrom = time.Time{}
 		}
+		news.DemandsFrom = term.plane.now()
+		term.plane.demands.merge(given.Demands, news.DemandsFrom)
+		news.Demands = term.plane.demands.since(given.DemandsFrom)
 		term.plane.peaks.with(func(peaks *traffic.Peaks) {
 			peaks.Merge(given.Peaks, term.plane.now())
 			news.Peaks, news.Through = peaks.Since(given.Through, peaksPerCall)
@@ -85,6 +93,9 @@ type peakExchange struct {
 	fetched uint64 // a version of the controller's copy
 	// given and owed are versions of the voter's copy. What it has beyond owed is from this controller.
 	given, owed uint64
+	// demandsFrom is peakNews.DemandsFrom. owesDemands says that the controller is new, and may lack the voter's.
+	demandsFrom time.Time
+	owesDemands bool
 }
 
 // run lasts for as long as the node attends.
@@ -123,6 +134,10 @@ func (x *peakExchange) step(ctx context.Context) (hasMore bool, err error) {
 	if x.given < x.owed {
 		p.peaks.with(func(peaks *traffic.Peaks) { request.Peaks, given = peaks.Since(x.given, peaksPerCall) })
 	}
+	request.DemandsFrom = x.demandsFrom
+	if x.owesDemands {
+		request.Demands = p.demands.since(time.Time{})
+	}
 	ctx, cancel := p.withAskTimeout(ctx)
 	defer cancel()
 	news, err := askOnce(p, ctx, verbPeaks, request)
@@ -130,6 +145,9 @@ func (x *peakExchange) step(ctx context.Context) (hasMore bool, err error) {
 		return false, err
 	}
 	x.given, x.fetched = given, news.Through
+	p.demands.merge(news.Demands, p.now())
+	x.demandsFrom = news.DemandsFrom
+	x.owesDemands = news.Source != x.source
 	p.peaks.with(func(peaks *traffic.Peaks) {
 		before := peaks.Version()
 		peaks.Merge(news.Peaks, p.now())

@@ -87,14 +87,16 @@ func (g *loadGauge) totals() (at time.Time, bytes [2]bandwidth.Total) {
 }
 
 // report is what the controller is told.
-func (g *loadGauge) report() (load bandwidth.Load, figure clientload.Figure) {
+func (g *loadGauge) report() (load bandwidth.Load, figure clientload.Figure, work clientload.Work) {
 	load = g.plane.pacer.load()
 	g.locked(func(gauge *clientload.Gauge, _ time.Time) {
 		load.Received.Estimate = gauge.Capacity(clientload.In)
 		load.Sent.Estimate = gauge.Capacity(clientload.Out)
 		figure = gauge.Figure()
+		uses := gauge.Uses()
+		work = clientload.Work{Disk: uses[clientload.DiskTime], CPU: uses[clientload.CPU]}
 	})
-	return load, figure
+	return load, figure, work
 }
 
 // syncTimer implements vfs.SyncWatcher. It reads the time under its lock, so that the time never goes back.

@@ -27,7 +27,7 @@ func (p *Plane) Report() membership.Report {
 		SeeksStore: p.remote.SeeksStore(),
 		Known:      isKnown,
 	}
-	report.Load, report.Figure = p.clientLoad.report()
+	report.Load, report.Figure, report.Work = p.clientLoad.report()
 	report.MoveBytesMax, report.MoveBytes = p.pacer.copyRates()
 	report.IsSaturated = p.admitter.wasSaturated(time.Now())
 	report.IsThrottling = report.IsSaturated && time.Since(p.admitter.Saturation().Until) < throttlingKept

@@ -7,6 +7,7 @@ import (
 
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
+	"github.com/ister-mq/ister/broker/internal/placement"
 	"github.com/ister-mq/ister/broker/internal/refusal"
 	"github.com/ister-mq/ister/internal/leaf/advice"
 	"github.com/ister-mq/ister/internal/leaf/xslices"
@@ -98,25 +99,37 @@ func (c Cluster) unevenTraffic(nodes []node, relief func() Relief) (found refusa
 	return found
 }
 
-// hotPartition names the busiest partition if it alone is more than a node's share, wherever it is placed.
-func (c Cluster) hotPartition(nodes []node) (found refusal.Findings) {
-	var hottest *metadata.Partition
+// onLeader is what the leader of a partition receives and sends for it.
+func onLeader(w placement.World, p *metadata.Partition) float64 {
+	traffic := w.Traffic[p.ID]
+	return float64(traffic.Written + traffic.Sent(len(p.Replicas)))
+}
+
+// Hottest returns the busiest partition, or nil. It is hot if it alone is more than the share of one of these nodes,
+// wherever it is placed.
+func Hottest(w placement.World, nodes []placement.NodeBalance) (hottest *metadata.Partition, isHot bool) {
 	var most float64
-	for id, traffic := range c.Traffic {
-		p := c.Image.Partition(id)
+	for id := range w.Traffic {
+		p := w.Image.Partition(id)
 		if p == nil {
 			continue
 		}
-		onLeader := float64(traffic.Written + traffic.Sent(len(p.Replicas)))
-		winsTie := hottest != nil && onLeader == most && id.Compare(hottest.ID) < 0
-		if onLeader > most || winsTie {
-			hottest, most = p, onLeader
+		bytes := onLeader(w, p)
+		winsTie := hottest != nil && bytes == most && id.Compare(hottest.ID) < 0
+		if bytes > most || winsTie {
+			hottest, most = p, bytes
 		}
 	}
-	share := gauge(carried).mean(nodes)
-	if hottest == nil || most <= unevenFrom*share || !c.isNotable(most) {
+	return hottest, most > unevenFrom*gauge(carried).mean(nodes)
+}
+
+// hotPartition names the busiest partition if it is hot.
+func (c Cluster) hotPartition(nodes []node) (found refusal.Findings) {
+	hottest, isHot := Hottest(c.World, nodes)
+	if !isHot || !c.isNotable(onLeader(c.World, hottest)) {
 		return nil
 	}
+	most, share := onLeader(c.World, hottest), gauge(carried).mean(nodes)
 	topic := c.Image.Topics.Get(hottest.ID.Topic)
 	found.Advise(refusal.SeverityInfo, PartitionHot, refusal.OfTopic(topic.Name),
 		fmt.Sprintf("partition %d of %s alone puts %s on its leader, and the average broker carries %s: "+

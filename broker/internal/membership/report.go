@@ -33,6 +33,8 @@ type Report struct {
 	Load bandwidth.Load `json:"load,omitzero"`
 	// Figure is the client load. It is zero from a release that computes none.
 	Figure clientload.Figure `json:"figure,omitzero"`
+	// Work is part of that figure.
+	Work clientload.Work `json:"work,omitzero"`
 	// ListenersInUse names the Kafka listeners on which clients have produced or fetched since the start.
 	ListenersInUse []string `json:"listeners_in_use,omitempty"`
 	// SeeksStore reports that the node is configured with a remote store, but the metadata does not yet say that the

@@ -10,6 +10,9 @@ func (n *Node) countCluster() {
 	if _, c.HasController = n.control.Controller(); c.IsController {
 		c.OfflinePartitions = n.control.Image().OfflineCount()
 	}
+	if wish, isDecided := n.control.BrokersWanted(); isDecided {
+		c.BrokersWanted = wish.Brokers
+	}
 	n.metrics.SetCluster(c)
 }
 

@@ -99,6 +99,9 @@ type Config struct {
 	MovesMayRise bool
 	// CapacityBytesPerSecond is what this node can send, and what it can receive. With 0 it measures that.
 	CapacityBytesPerSecond int64
+	// TargetLoadPercent and ScaleDownAfter are the sizing.Policy; 0: the default.
+	TargetLoadPercent int
+	ScaleDownAfter    time.Duration
 	// CompactionMemoryBytes bounds the memory for keys while a log is compacted, and
 	// CompactionBytesPerSecond what that reads and writes; 0 is no bound.
 	CompactionMemoryBytes, CompactionBytesPerSecond int64
@@ -230,6 +233,11 @@ var Settings = []Setting{
 	{"capacity-bytes-per-second", TypeBytes, "0",
 		"what this node can send, and what it can receive; 0: it measures that with other nodes",
 		bytesOf(userinput.Rate, func(c *Config) *int64 { return &c.CapacityBytesPerSecond })},
+	{"target-load-percent", TypeInteger, "60",
+		"client load that the busiest broker is to stay below, for the number of brokers that the controller wants",
+		between(10, 90, func(c *Config) *int { return &c.TargetLoadPercent })},
+	{"scale-down-after", TypeDuration, "30m",
+		"how long fewer brokers must have been enough before the controller wants fewer", scaleDownAfter},
 	{"compaction-memory-bytes", TypeBytes, "64MiB", "memory for keys while a compacted topic's log is cleaned, 32 bytes for each", bytesOf(userinput.Size, func(c *Config) *int64 { return &c.CompactionMemoryBytes })},
 	{"compaction-bytes-per-second", TypeBytes, "32MiB", "bound on what compaction reads and writes; 0: none. Unless it is set, compaction may go faster while that slows no writes", bytesOf(userinput.Rate, func(c *Config) *int64 { return &c.CompactionBytesPerSecond })},
 	{"disk-reserve-bytes", TypeBytes, "256MiB", "free disk space below which appends are refused", bytesOf(userinput.Size, func(c *Config) *int64 { return &c.DiskReserveBytes })},
@@ -364,6 +372,19 @@ func between(least, most int, field func(*Config) *int) func(*Config, string) er
 		*field(c) = int(n)
 		return nil
 	}
+}
+
+// scaleDownAfter takes no time that is shorter than the load figure's own window.
+func scaleDownAfter(c *Config, v string) error {
+	d, err := userinput.Duration(v)
+	if err != nil {
+		return err
+	}
+	if d < 5*time.Second || d > 7*24*time.Hour {
+		return errors.New("expected a time from 5s to 168h")
+	}
+	c.ScaleDownAfter = d
+	return nil
 }
 
 // transactionTimeoutMax takes what the protocol can carry: milliseconds in 32 bits.

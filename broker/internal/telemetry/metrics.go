@@ -69,8 +69,8 @@ type Metrics struct {
 	HTTPRequests, HTTPErrors, HTTPRecords *prometheus.CounterVec // labels route, status and event
 	HTTPReceiving                         prometheus.Gauge
 
-	hasController, offlinePartitions *prometheus.GaugeVec
-	cluster                          string // the id in them; of the one who sets them
+	hasController, offlinePartitions, brokersWanted *prometheus.GaugeVec
+	cluster                                         string // the id in them; of the one who sets them
 
 	groupLag *prometheus.GaugeVec
 	lagging  map[string]int64 // the groups in it; of the one who sets them
@@ -87,6 +87,8 @@ type Cluster struct {
 	HasController, IsController bool
 	// OfflinePartitions have no leader. Only the controller knows who is alive, so that of others does not count.
 	OfflinePartitions int
+	// BrokersWanted is 0 unless this node is the controller, and has decided.
+	BrokersWanted int
 }
 
 // SetCluster replaces the metrics of the cluster. What is not known is absent, not 0. One goroutine calls it.
@@ -97,8 +99,14 @@ func (m *Metrics) SetCluster(c Cluster) {
 	if c.ID != m.cluster || !c.IsController {
 		m.offlinePartitions.Reset()
 	}
+	if c.ID != m.cluster || c.BrokersWanted == 0 {
+		m.brokersWanted.Reset()
+	}
 	if m.cluster = c.ID; c.ID == "" {
 		return
+	}
+	if c.BrokersWanted > 0 {
+		m.brokersWanted.WithLabelValues(label(c.ID)).Set(float64(c.BrokersWanted))
 	}
 	known := 0.0
 	if c.HasController {
@@ -229,6 +237,7 @@ func NewMetrics() *Metrics {
 		HTTPReceiving:         b.gauge("ister_http_receiving_count", ""),
 		hasController:         b.gauges["ister_cluster_has_controller"],
 		offlinePartitions:     b.gauges["ister_cluster_offline_partition_count"],
+		brokersWanted:         b.gauges["ister_cluster_brokers_wanted"],
 		groupLag:              b.gauges["ister_group_lag_records"],
 		standbyRecords:        b.gauges["ister_standby_lag_records"],
 		standbySeconds:        b.gauges["ister_standby_lag_seconds"],

@@ -63,6 +63,8 @@ var Table = []Metric{
 		Help: "elections of a controller that this node has seen begin, hand-overs and failed ones included"},
 	{Name: "ister_cluster_offline_partition_count", Kind: Gauge, Unit: "partitions", Label: "cluster_id", IsOpen: true,
 		Help: "partitions of the whole cluster that have no leader; only the controller reports it"},
+	{Name: "ister_cluster_brokers_wanted", Kind: Gauge, Unit: "brokers", Label: "cluster_id", IsOpen: true,
+		Help: "brokers that the cluster wants for its load; only the controller reports it"},
 	{Name: "ister_disk_capacity_bytes", Kind: Gauge, Unit: "bytes", Help: "size of the file system that holds the data directory"},
 	{Name: "ister_disk_free_bytes", Kind: Gauge, Unit: "bytes", Help: "bytes of it that this process may still use"},
 	{Name: "ister_disk_fill_ratio", Kind: Gauge, Unit: "ratio",

@@ -69,7 +69,7 @@ func TestHandlerServesEveryMetric(t *testing.T) {
 	m.SetStandbyLag(map[string]telemetry.StandbyLag{"copy": {Records: 7}, "blind": {}})
 	m.SetStandbyLag(map[string]telemetry.StandbyLag{"copy": {Records: 7}, "blind": {IsUnknown: true}})
 	m.SetCluster(telemetry.Cluster{ID: "gone", IsController: true})
-	m.SetCluster(telemetry.Cluster{ID: "c", IsController: true})
+	m.SetCluster(telemetry.Cluster{ID: "c", IsController: true, BrokersWanted: 3})
 	m.Certificates.WithLabelValues("node").Set(1)
 	m.SetRemoteUp(true)
 	m.SetClientLoad(clientload.Figure{Resource: clientload.CPU}, map[clientload.Resource]float64{clientload.CPU: 0})

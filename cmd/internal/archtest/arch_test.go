@@ -43,6 +43,7 @@ var layers = [][]string{
 	{"broker/internal/traffic"},
 	{"broker/internal/loadcheck", "broker/internal/membership", "broker/planner"},
 	{"broker/internal/operation", "broker/internal/verify"},
+	{"broker/internal/sizing"},
 	// storage
 	{"broker/internal/vfs", "broker/internal/budget", "broker/internal/claim"},
 	{"broker/internal/vfs/vfstest", "broker/internal/sim/simnet", "broker/internal/sim/seeded", "broker/internal/keyring"},
@@ -92,7 +93,7 @@ var decisions = []string{
 	"broker/internal/metadata", "broker/internal/placement", "broker/internal/operation", "broker/internal/verify",
 	"broker/internal/replication", "broker/internal/group", "broker/internal/share", "broker/internal/txn", "scenarios/internal/verdict",
 	"broker/internal/model", "broker/internal/refusal", "broker/internal/record", "broker/internal/access",
-	"broker/internal/loadcheck", "broker/internal/clientload", "internal/leaf/room",
+	"broker/internal/loadcheck", "broker/internal/clientload", "broker/internal/sizing", "internal/leaf/room",
 	"broker/planner", "broker/internal/membership", "scenarios/internal/effect", "broker/internal/registry",
 	"broker/internal/tiering", "broker/internal/admission", "broker/internal/bandwidth", "broker/internal/placement/home", "broker/internal/traffic",
 }

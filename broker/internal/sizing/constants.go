@@ -1,0 +1,68 @@
+package sizing
+
+import "time"
+
+// The defaults of Policy.
+const (
+	// DefaultTarget leaves room for the moves of a join, and for the loss of one broker in four.
+	DefaultTarget = 0.6
+	// DefaultHold outlasts the pauses of a working day's traffic.
+	DefaultHold = 30 * time.Minute
+)
+
+// Bounds on load and disks.
+const (
+	// busyTimes is the multiple of the target at which a broker has no room left for moves.
+	busyTimes = 4.0 / 3
+	// leaveBelow is the part of the target and of fillMax that fewer brokers must stay below. Noise is smaller than the
+	// rest, so it brings no broker back.
+	leaveBelow = 0.9
+	// fillMax is the highest fill of a disk. It leaves the time to copy before plans stop adding replicas.
+	fillMax = 0.75
+	// saturatedFrom is the least use at which throttling means a lack of capacity. A link is saturated from about 65 %.
+	// Below that, producers wait for a broker that has a fault.
+	saturatedFrom = 0.6
+	// indivisibleTimes is the multiple of the busiest partition's load that its leader may have in any case.
+	indivisibleTimes = 1.2
+	// reliefMin is the part of the busiest broker's load that more brokers must take off, if none meet the target.
+	reliefMin = 0.1
+	// growthMax is the multiple of the members that is asked for at most, and brokersMax bounds that. A wrong capacity
+	// would otherwise have the controller plan for thousands.
+	growthMax, brokersMax = 10, 1000
+)
+
+// Times.
+const (
+	// Interval is the time between two calls of Sizer.Decide.
+	Interval = time.Second
+	// overloadLasts is how long an overload lasts before it counts. A stall or a change of leaders is shorter.
+	overloadLasts = 4 * time.Second
+	// The level is the median of levelBlocks means. Together they span half a lead time, within these bounds: the more
+	// a join costs, the longer a burst may be that does not begin one.
+	levelBlocks                    = 5
+	levelWindowMin, levelWindowMax = 10 * time.Second, 10 * time.Minute
+	// The trend is taken from trendBlocks means, each of one part in trendPart of the lead time, or of trendBlockMin.
+	trendBlocks, trendPart, trendBlockMin = 6, 5, 5 * time.Second
+	// leadMax bounds how far the trend and the day's memory are followed.
+	leadMax = 2 * time.Hour
+	// startGuess is a broker's start until one has been seen. One that takes more than startMax waited for a person.
+	startGuess, startMax = 15 * time.Second, 10 * time.Minute
+	// holdBuckets is the number of parts of the hold time. A peak is held for up to one part longer.
+	holdBuckets = 16
+	// slotLength is the resolution of the day's memory.
+	slotLength = 5 * time.Minute
+	day        = 24 * time.Hour
+)
+
+// Forecasts cost a plan each, so they are kept.
+const (
+	// forecastKept is how long, unless the members change, or the demand by more than forecastDrift of itself.
+	forecastKept, forecastDrift = 10 * time.Minute, 0.25
+	// joinKept is how long the part of the data that a join would copy counts. It changes slowly.
+	joinKept = 6 * time.Hour
+	// forecastFresh is the highest age of the forecasts by which the number changes.
+	forecastFresh = 10 * time.Second
+	// shiftedFrom is the part of the recent traffic that has to be elsewhere than the lasting traffic, until forecasts
+	// go by the recent one. Noise of 30 % shifts an eighth.
+	shiftedFrom = 0.25
+)

@@ -1,0 +1,79 @@
+package sizing
+
+import (
+	"sort"
+	"time"
+)
+
+// history has the recent demand. It keeps running sums, so that the mean of any span costs two searches.
+type history struct {
+	began   time.Time
+	samples []sample // oldest first
+}
+
+type sample struct {
+	at time.Duration // since history.began
+	// sum has this sample and all before it.
+	sum Demand
+}
+
+// historyKept is the span of the longest trend.
+const historyKept = trendBlocks * leadMax / trendPart
+
+func (h *history) add(d Demand, now time.Time) {
+	if h.samples == nil {
+		h.began = now
+		h.samples = []sample{{at: -1}}
+	}
+	at := now.Sub(h.began)
+	h.samples = append(h.samples, sample{at, h.samples[len(h.samples)-1].sum.plus(d)})
+	// The oldest span needs the sample before it, and the sum before that.
+	for len(h.samples) > 2 && h.samples[2].at < at-historyKept {
+		h.samples = h.samples[1:]
+	}
+}
+
+// means fills blocks with the means of so many spans that end now, oldest first. A span without a sample has the one
+// before it. It fails if the history is shorter than all spans.
+func (h *history) means(blocks []Demand, span time.Duration, now time.Time) bool {
+	start := now.Sub(h.began) - time.Duration(len(blocks))*span
+	if h.samples == nil || start < 0 {
+		return false
+	}
+	lastUpTo := func(at time.Duration) int {
+		return sort.Search(len(h.samples), func(i int) bool { return h.samples[i].at > at }) - 1
+	}
+	before := lastUpTo(start)
+	for i := range blocks {
+		last := lastUpTo(start + time.Duration(i+1)*span)
+		before = min(before, last-1)
+		blocks[i] = h.samples[last].sum.minus(h.samples[before].sum).scaled(1 / float64(last-before))
+		before = last
+	}
+	return true
+}
+
+// level is the demand without bursts, as it was age ago.
+func (h *history) level(lead time.Duration, now time.Time) (level Demand, age time.Duration, isKnown bool) {
+	var blocks [levelBlocks]Demand
+	window := max(min(lead/2, levelWindowMax, now.Sub(h.began)), levelWindowMin)
+	if !h.means(blocks[:], window/levelBlocks, now) {
+		return Demand{}, 0, false
+	}
+	return median(blocks[:]), window / 2, true
+}
+
+// trend is the rise of the demand in a second. It is the second lowest of the rises from block to block, so that a
+// step, a burst or noise makes none. A fall is no trend, since brokers leave only for what has happened.
+func (h *history) trend(lead time.Duration, now time.Time) Demand {
+	var blocks [trendBlocks]Demand
+	span := max(lead/trendPart, trendBlockMin)
+	if !h.means(blocks[:], span, now) {
+		return Demand{}
+	}
+	var rises [trendBlocks - 1]Demand
+	for i := range rises {
+		rises[i] = blocks[i+1].minus(blocks[i])
+	}
+	return ranked(rises[:], 1).atLeast(Demand{}).scaled(1 / span.Seconds())
+}

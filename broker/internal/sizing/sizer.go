@@ -1,0 +1,262 @@
+package sizing
+
+import (
+	"cmp"
+	"fmt"
+	"time"
+
+	"github.com/ister-mq/ister/broker/internal/bandwidth"
+	"github.com/ister-mq/ister/broker/internal/metadata"
+	"github.com/ister-mq/ister/internal/leaf/xslices"
+)
+
+// Policy is what an operator sets. Zero fields take the default.
+type Policy struct {
+	// Target is the client load that the busiest broker is to stay below.
+	Target float64
+	// Hold is how long fewer brokers must have been enough before the number falls.
+	Hold time.Duration
+}
+
+// Sizer decides for one term of a controller. It is owned by one goroutine.
+type Sizer struct {
+	policy Policy
+	// needed is the number that the load has asked for. The wish is higher while brokers that somebody added are held.
+	needed int
+	// asked is when needed rose above the members, until those brokers are active.
+	asked time.Time
+
+	previous  time.Time // of the latest reading
+	members   *members
+	history   history
+	overload  overload
+	hold      hold
+	forecasts *forecasts // nil: none is kept
+	join      join
+}
+
+// join is the forecast for the next larger size.
+type join struct {
+	at      time.Time
+	from    int // members
+	brokers int
+	copied  float64
+}
+
+// NewSizer begins with the number that the previous controller needed, or with 0 if that is unknown.
+func NewSizer(policy Policy, needed int) *Sizer {
+	policy.Target = cmp.Or(policy.Target, DefaultTarget)
+	policy.Hold = cmp.Or(policy.Hold, DefaultHold)
+	return &Sizer{policy: policy, needed: needed}
+}
+
+// Needed is what the next controller begins with.
+func (s *Sizer) Needed() int { return s.needed }
+
+// round is one call of Decide.
+type round struct {
+	*Sizer
+	Reading
+	usage usage
+	lead  time.Duration
+	// level is the present demand, and ahead the highest that is expected within the lead time.
+	level, ahead Demand
+	isKnown      bool
+}
+
+// Decide takes a reading, once in Interval. It reads and updates the memory.
+func (s *Sizer) Decide(reading Reading, memory *Memory) Wish {
+	r := &round{Sizer: s, Reading: reading, usage: measure(reading.Brokers)}
+	r.followMembers(memory)
+	r.lead = r.leadTime(memory)
+	r.expect(memory)
+
+	obstacle, subject := r.obstacle()
+	sound := min(r.Now.Sub(s.previous), s.policy.Hold/2)
+	if obstacle != "" || s.previous.IsZero() {
+		sound = 0
+	}
+	s.previous = r.Now
+	s.hold.pass(sound, s.policy.Hold, r.ahead)
+
+	mayFall := obstacle == "" && !s.members.isChanging && s.hold.isOver(s.policy.Hold)
+	chosen := r.choose(memory, mayFall)
+	if chosen.size != s.needed && s.forecasts != nil && r.Now.Sub(s.forecasts.at) > forecastFresh {
+		s.forecasts = nil
+		chosen = r.choose(memory, mayFall)
+	}
+	if chosen.size > s.needed && chosen.size > len(s.members.image.Nodes) && s.asked.IsZero() {
+		s.asked = r.Now
+	}
+	s.needed = chosen.size
+
+	wish := Wish{Brokers: s.needed, Policy: s.policy, members: s.members, fit: chosen}
+	if !s.hold.isOver(s.policy.Hold) {
+		wish.Brokers = max(s.needed, len(s.members.staying))
+	}
+	if r.usage.cost[linkIn] > 0 {
+		wish.Lead = r.lead
+	}
+	r.explain(&wish, obstacle, subject)
+	return wish
+}
+
+func (r *round) followMembers(memory *Memory) {
+	before := r.members
+	if before != nil && before.image == r.Image {
+		return
+	}
+	r.members = membersOf(r.Image)
+	present := len(r.members.staying)
+	r.needed = cmp.Or(r.needed, present)
+	if before != nil && present > len(before.staying) {
+		r.hold.restart()
+	}
+	isActive := func(n *metadata.Node) bool { return n.State == metadata.NodeActive }
+	if !r.asked.IsZero() && xslices.Count(r.members.staying, isActive) >= r.needed {
+		if took := r.Now.Sub(r.asked); took <= startMax {
+			memory.start = Start{Took: took, At: r.Now}
+		}
+		r.asked = time.Time{}
+	}
+}
+
+// forecast returns the forecasts that are kept, or new ones.
+func (r *round) forecast() *forecasts {
+	if r.forecasts == nil || !r.forecasts.holdFor(r.members, r.level, r.policy.Target, r.Now) {
+		r.forecasts = newForecasts(r.Gather(), r.members, r.level, r.Now)
+	}
+	return r.forecasts
+}
+
+// leadTime is a broker's start, plus the bytes of a join over the bandwidth that brokers at the target can spare.
+func (r *round) leadTime(memory *Memory) time.Duration {
+	start := memory.startTime()
+	if r.usage.cost[linkIn] == 0 || r.usage.cost[linkOut] == 0 {
+		return start
+	}
+	present := len(r.members.staying)
+	spare := func(link resource, brokers int) float64 {
+		capacity := 1 / r.usage.cost[link]
+		use := bandwidth.Use{Clients: int64(r.policy.Target * capacity), Capacity: int64(capacity)}
+		return float64(use.Spare()) * float64(max(1, brokers))
+	}
+	seconds := r.join.copied * float64(r.usage.heldBytes) / min(spare(linkIn, r.join.brokers), spare(linkOut, present))
+	return start + time.Duration(min(seconds, 1e9)*float64(time.Second))
+}
+
+// expect sets the level and the demand ahead.
+func (r *round) expect(memory *Memory) {
+	if !r.usage.isKnown {
+		return
+	}
+	lead := min(r.lead, leadMax)
+	demand, isUrgent := r.overload.correct(r.usage, r.members, r.policy.Target, lead, r.Now)
+	r.history.add(demand, r.Now)
+	level, age, isKnown := r.history.level(lead, r.Now)
+	if isKnown {
+		memory.note(Slot{slotAt(r.Now), level})
+		byTrend := r.history.trend(lead, r.Now).scaled((age + lead).Seconds())
+		r.level = level
+		r.ahead = level.plus(byTrend.atLeast(memory.rise(lead, r.Now)))
+	}
+	if isUrgent {
+		r.level = r.level.atLeast(demand)
+		r.ahead = r.ahead.atLeast(demand)
+	}
+	r.isKnown = isKnown || isUrgent
+	r.planJoin()
+}
+
+// planJoin keeps the lead time's plan up to date, while the cluster is at rest and has traffic.
+func (r *round) planJoin() {
+	present := len(r.members.staying)
+	isDue := present != r.join.from || r.Now.Sub(r.join.at) >= joinKept
+	if isDue && r.isKnown && r.usage.cost[linkIn] > 0 && !r.members.isChanging {
+		next := r.members.sizeFrom(present + 1)
+		r.join = join{at: r.Now, from: present, brokers: next - present, copied: r.forecast().of(next).copied}
+	}
+}
+
+// obstacle says why the readings cannot be trusted to let a broker go.
+func (r *round) obstacle() (Reason, string) {
+	if r.members.fault != "" {
+		return Fault, r.members.fault
+	}
+	for _, b := range r.Brokers {
+		switch {
+		case !b.Figure.IsKnown() && r.Image.NodeLoad(b.ID).Replicas > 0:
+			return LoadUnknown, fmt.Sprintf("the load of broker %d is unknown (%s)", b.ID, b.Figure.WhyUnknown())
+		case b.Figure.Ratio >= busyTimes*r.policy.Target:
+			return Fault, fmt.Sprintf("broker %d has a load of %.0f %% (%s)", b.ID, 100*b.Figure.Ratio, b.Figure.Resource)
+		}
+	}
+	if !r.isKnown {
+		return LoadUnknown, "the load has not been watched for long enough"
+	}
+	return "", ""
+}
+
+// choose returns the size that is needed now.
+func (r *round) choose(memory *Memory, mayFall bool) fit {
+	least, _ := r.members.least(r.Voters)
+	size, target := max(r.needed, least), r.policy.Target
+	if !r.isKnown {
+		return fit{size: size}
+	}
+	chosen := fit{size, r.ahead.times(r.usage.busiest), r.usage.fill}
+	// What the present brokers carry needs no plan.
+	isMeasured := size == len(r.members.staying) && len(r.members.leaving) == 0
+	if !isMeasured || chosen.pressure(target) >= 1 {
+		chosen = r.forecast().grown(size, r.ahead, target)
+	}
+	if !mayFall || chosen.size > r.needed {
+		return chosen
+	}
+	// A broker that would be wanted again within a hold time stays.
+	held := r.hold.highest().atLeast(r.level.plus(memory.rise(r.lead+r.policy.Hold, r.Now)))
+	first := max(least, r.members.sizeFor(held, leaveBelow*target), r.sizeForWeakest())
+	if first >= size {
+		return chosen
+	}
+	if fewer, isFound := r.forecast().shrunk(first, size, held, target); isFound {
+		return fewer
+	}
+	return chosen
+}
+
+// sizeForWeakest keeps a broker from getting busy whose disk or link is slower than that of its peers.
+func (r *round) sizeForWeakest() int {
+	var highest float64
+	for _, b := range r.Brokers {
+		highest = max(highest, b.Figure.Ratio)
+	}
+	return r.members.sizeFor(Demand{highest * float64(len(r.Brokers))}, busyTimes*r.policy.Target)
+}
+
+// explain sets the reason of a wish.
+func (r *round) explain(w *Wish, obstacle Reason, subject string) {
+	target := r.policy.Target
+	least, leastReason := r.members.least(r.Voters)
+	isMissing := w.Brokers > len(r.members.staying)
+	isForLoad := r.members.sizeFor(r.ahead, leaveBelow*target) >= w.Brokers || w.fit.load.highest() >= leaveBelow*target
+	isForDisks := w.fit.fill/fillMax > w.fit.load.highest()/target
+	switch {
+	case w.fit.load.highest() >= target && r.forecasts != nil && r.forecasts.heaviestName != "":
+		w.Reason, w.subject = PartitionHot, r.forecasts.heaviestName
+	case w.Brokers == least && (isMissing || obstacle == ""):
+		w.Reason = leastReason
+	case obstacle != "" && !(isMissing && r.isKnown):
+		w.Reason, w.subject = obstacle, subject
+	case w.Brokers > r.needed:
+		w.Reason = Hold
+	case isForDisks && w.fit.fill*float64(w.Brokers) >= leaveBelow*fillMax*float64(w.Brokers-1):
+		w.Reason = Disks
+	case !isForLoad && !isMissing:
+		w.Reason = Hold
+	case r.level.highest() < leaveBelow*r.ahead.highest():
+		w.Reason = LoadAhead
+	default:
+		w.Reason = Load
+	}
+}

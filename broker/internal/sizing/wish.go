@@ -1,0 +1,75 @@
+package sizing
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/ister-mq/ister/broker/internal/model"
+	"github.com/ister-mq/ister/internal/leaf/plural"
+)
+
+// Reason says what decides the number.
+type Reason string
+
+// The reasons.
+const (
+	Load              Reason = "LOAD"
+	LoadAhead         Reason = "LOAD_AHEAD"
+	Disks             Reason = "DISKS"
+	ReplicationFactor Reason = "REPLICATION_FACTOR"
+	Quorum            Reason = "QUORUM"
+	PartitionHot      Reason = "PARTITION_HOT"
+	Hold              Reason = "HOLD"
+	Fault             Reason = "FAULT"
+	LoadUnknown       Reason = "LOAD_UNKNOWN"
+)
+
+// Wish is the number of brokers that a cluster wants.
+type Wish struct {
+	Brokers int
+	Reason  Reason
+	Policy  Policy
+	// Lead is the lead time of the next join, or 0 while the capacity of the links is unknown.
+	Lead time.Duration
+
+	members *members
+	fit     fit
+	// subject is the partition of PartitionHot, or the sentence of Fault and LoadUnknown.
+	subject string
+}
+
+// Present counts the members that are not leaving.
+func (w Wish) Present() int { return len(w.members.staying) }
+
+// AddRacks has the rack of each broker that is missing.
+func (w Wish) AddRacks() []string { return w.members.racksToAdd(w.Brokers) }
+
+// Remove has the brokers that are too many, and not leaving yet.
+func (w Wish) Remove() []model.NodeID { return w.members.toRemove(w.Brokers) }
+
+// Detail is the reason as a sentence.
+func (w Wish) Detail() string {
+	highest := w.fit.load.highest()
+	busiest := fmt.Sprintf("the busiest of %s has a load of %.0f %% (%s), for a target of %.0f %%",
+		plural.Count(w.fit.size, "broker"), 100*highest, resourceNames[slices.Index(w.fit.load[:], highest)],
+		100*w.Policy.Target)
+	switch w.Reason {
+	case Load:
+		return busiest
+	case LoadAhead:
+		return fmt.Sprintf("the load is about to rise: in %s, %s", w.Lead.Round(time.Second), busiest)
+	case Disks:
+		return fmt.Sprintf("the fullest disk of %s is %.0f %% full, for a bound of %.0f %%",
+			plural.Count(w.fit.size, "broker"), 100*min(w.fit.fill, 1), 100*fillMax)
+	case ReplicationFactor:
+		return fmt.Sprintf("topic %s wants %s", w.members.widest, plural.Count(w.members.replicas, "replica"))
+	case Quorum:
+		return "each voter of the metadata quorum needs a broker"
+	case PartitionHot:
+		return fmt.Sprintf("%s, but no further broker divides partition %s", busiest, w.subject)
+	case Hold:
+		return fmt.Sprintf("brokers leave once fewer have been enough for %s, and nothing moves", w.Policy.Hold)
+	}
+	return w.subject + ", so no broker leaves"
+}

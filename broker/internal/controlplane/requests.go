@@ -73,7 +73,11 @@ func (term *controllerTerm) planAndStart(ctx context.Context, r operation.Reques
 	} else if r.IsRebuild() { // Nobody has given up the node's disk, which may have what the store has lost.
 		stores = map[model.NodeID]*membership.StoreCheck{r.Node: term.plane.CheckStore(ctx, r.Node)}
 	}
-	w := term.slow.nodes().Spare(term.world())
+	load := term.load()
+	w := load.World
+	if r.Actor == operation.System { // a share, a decommission or a rebuild: nobody compares it with recent figures
+		w = load.Steady()
+	}
 	if err := w.Image.CheckPlacement(r.PlacementRevision); err != nil {
 		return operation.Started{}, err
 	}

@@ -25,6 +25,7 @@
 //	copying.go      how copies go on, and what moves wait for
 //	lags.go         Lags: which nodes copy less than producers write
 //	slow.go         what becomes of their moves, and of later plans
+//	steady.go       the traffic without noise, for plans that have to hold for hours
 //	withdrawn.go    moves whose target is taken out of service
 //	beside.go       the controller's operations beside others
 //	unload.go       how an unload ends, or plans again

@@ -14,14 +14,17 @@ const (
 const (
 	// busyTimes is the multiple of the target at which a broker has no room left for moves.
 	busyTimes = 4.0 / 3
-	// leaveBelow is the part of the target and of fillMax that fewer brokers must stay below. Noise is smaller than the
-	// rest, so it brings no broker back.
-	leaveBelow = 0.9
+	// leaveBelow is the part of the target and of fillMax that fewer brokers must stay below, once the demand is below
+	// that part of its crest. Until then it is leaveAtCrestBelow, since the noise that brought a broker goes on.
+	leaveBelow, leaveAtCrestBelow = 0.9, 0.75
 	// fillMax is the highest fill of a disk. It leaves the time to copy before plans stop adding replicas.
 	fillMax = 0.75
 	// saturatedFrom is the least use at which throttling means a lack of capacity. A link is saturated from about 65 %.
 	// Below that, producers wait for a broker that has a fault.
 	saturatedFrom = 0.6
+	// evenFrom is the least part of the busiest broker's use that the mean has in a saturated cluster. Below it only that
+	// broker is saturated, which says nothing of what the others are offered.
+	evenFrom = 0.8
 	// indivisibleTimes is the multiple of the busiest partition's load that its leader may have in any case.
 	indivisibleTimes = 1.2
 	// reliefMin is the part of the busiest broker's load that more brokers must take off, if none meet the target.
@@ -35,14 +38,16 @@ const (
 const (
 	// Interval is the time between two calls of Sizer.Decide.
 	Interval = time.Second
-	// overloadLasts is how long an overload lasts before it counts. A stall or a change of leaders is shorter.
-	overloadLasts = 4 * time.Second
-	// The level is the median of levelBlocks means. Together they span half a lead time, within these bounds: the more
-	// a join costs, the longer a burst may be that does not begin one.
-	levelBlocks                    = 5
-	levelWindowMin, levelWindowMax = 10 * time.Second, 10 * time.Minute
-	// The trend is taken from trendBlocks means, each of one part in trendPart of the lead time, or of trendBlockMin.
-	trendBlocks, trendPart, trendBlockMin = 6, 5, 5 * time.Second
+	// An overload counts once it has lasted one part in overloadPart of the lead time, within these bounds. The more a
+	// join costs, the longer a burst may be that does not begin one.
+	overloadPart, overloadMin, overloadMax = 4, 4 * time.Second, 75 * time.Second
+	// The level is the median of levelBlocks means. Together they span one part in calmPart of the hold time, up to
+	// calmWindowMax. Noise that moves the number up would keep it there for a hold time.
+	levelBlocks, calmPart, calmWindowMax = 5, 3, 10 * time.Minute
+	// The level of quickWindow counts instead where it leads to surgeTimes as much. Noise does not reach that.
+	quickWindow, surgeTimes = 10 * time.Second, 1.5
+	// The trend is taken from trendBlocks means, each of at least trendBlockMin.
+	trendBlocks, trendBlockMin = 6, 4 * time.Second
 	// leadMax bounds how far the trend and the day's memory are followed.
 	leadMax = 2 * time.Hour
 	// startGuess is a broker's start until one has been seen. One that takes more than startMax waited for a person.
@@ -56,13 +61,11 @@ const (
 
 // Forecasts cost a plan each, so they are kept.
 const (
-	// forecastKept is how long, unless the members change, or the demand by more than forecastDrift of itself.
-	forecastKept, forecastDrift = 10 * time.Minute, 0.25
+	// forecastKept is how long, unless the members change, the demand by forecastDrift of itself, or the fullest disk by
+	// fillDrift.
+	forecastKept, forecastDrift, fillDrift = 30 * time.Minute, 0.25, 0.02
 	// joinKept is how long the part of the data that a join would copy counts. It changes slowly.
 	joinKept = 6 * time.Hour
 	// forecastFresh is the highest age of the forecasts by which the number changes.
 	forecastFresh = 10 * time.Second
-	// shiftedFrom is the part of the recent traffic that has to be elsewhere than the lasting traffic, until forecasts
-	// go by the recent one. Noise of 30 % shifts an eighth.
-	shiftedFrom = 0.25
 )

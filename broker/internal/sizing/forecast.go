@@ -27,8 +27,10 @@ type forecast struct {
 
 // forecasts are made on one look at the cluster.
 type forecasts struct {
-	at      time.Time
-	demand  Demand // at that time
+	at time.Time
+	// demand and fill are as they were then.
+	demand  Demand
+	fill    float64
 	members *members
 	world   placement.World
 	bySize  map[int]forecast
@@ -40,13 +42,10 @@ type forecasts struct {
 	isHot         bool
 }
 
-func newForecasts(load operation.Load, m *members, demand Demand, now time.Time) *forecasts {
-	f := &forecasts{at: now, demand: demand, members: m, world: load.World, bySize: map[int]forecast{}}
+func newForecasts(load operation.Load, m *members, demand Demand, fill float64, now time.Time) *forecasts {
+	f := &forecasts{at: now, demand: demand, fill: fill, members: m, world: load.Steady(), bySize: map[int]forecast{}}
 	f.world.Image = settled(m.image)
 	f.world.Unreachable = nil
-	if !load.IsYoung && shifted(load.Lasting, load.World.Traffic) < shiftedFrom {
-		f.world.Traffic = load.Lasting
-	}
 	nodes := placement.MeasureWorld(f.world).Nodes
 	if p, isHot := loadcheck.Hottest(f.world, nodes); p != nil {
 		all, _ := sumAndMost(nodes)
@@ -60,32 +59,13 @@ func newForecasts(load operation.Load, m *members, demand Demand, now time.Time)
 }
 
 // holdFor reports whether the forecasts still describe the cluster.
-func (f *forecasts) holdFor(m *members, demand Demand, target float64, now time.Time) bool {
+func (f *forecasts) holdFor(m *members, demand Demand, fill, target float64, now time.Time) bool {
 	// Far below the target of one broker, a change decides nothing.
 	hasDrifted := math.Abs(demand.highest()-f.demand.highest()) > forecastDrift*max(f.demand.highest(), target)
+	hasDrifted = hasDrifted || math.Abs(fill-f.fill) > fillDrift
 	isSame := func(a, b *metadata.Node) bool { return a.ID == b.ID }
 	hasSameMembers := slices.EqualFunc(m.staying, f.members.staying, isSame) && m.isChanging == f.members.isChanging
 	return hasSameMembers && !hasDrifted && now.Sub(f.at) < forecastKept
-}
-
-// shifted is the part of the traffic that would have to move from partition to partition, to turn a into b.
-func shifted(a, b map[model.Partition]placement.Traffic) float64 {
-	bytes := func(t placement.Traffic) int64 { return t.Written + t.Read }
-	var sumA, sumB int64
-	for _, t := range a {
-		sumA += bytes(t)
-	}
-	for _, t := range b {
-		sumB += bytes(t)
-	}
-	if sumA == 0 || sumB == 0 {
-		return 1
-	}
-	var gained int64 // whole numbers, so that the order of the map does not matter
-	for id, t := range b {
-		gained += max(0, bytes(t)-int64(float64(bytes(a[id]))*float64(sumB)/float64(sumA)))
-	}
-	return float64(gained) / float64(sumB)
 }
 
 // settled is the image as if all nodes were active, all replicas in sync, and no move had begun. The planner would leave

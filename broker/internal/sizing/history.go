@@ -17,8 +17,11 @@ type sample struct {
 	sum Demand
 }
 
-// historyKept is the span of the longest trend.
-const historyKept = trendBlocks * leadMax / trendPart
+// historyKept is the longest window.
+const historyKept = leadMax
+
+// seed begins an empty history as if the demand had always been the same.
+func (h *history) seed(d Demand, now time.Time) { h.add(d, now.Add(-historyKept)) }
 
 func (h *history) add(d Demand, now time.Time) {
 	if h.samples == nil {
@@ -53,21 +56,21 @@ func (h *history) means(blocks []Demand, span time.Duration, now time.Time) bool
 	return true
 }
 
-// level is the demand without bursts, as it was age ago.
-func (h *history) level(lead time.Duration, now time.Time) (level Demand, age time.Duration, isKnown bool) {
+// level is the demand in a window, without bursts. A short history has to do for a long window.
+func (h *history) level(window time.Duration, now time.Time) (level Demand, isKnown bool) {
 	var blocks [levelBlocks]Demand
-	window := max(min(lead/2, levelWindowMax, now.Sub(h.began)), levelWindowMin)
+	window = max(min(window, now.Sub(h.began)), quickWindow)
 	if !h.means(blocks[:], window/levelBlocks, now) {
-		return Demand{}, 0, false
+		return Demand{}, false
 	}
-	return median(blocks[:]), window / 2, true
+	return median(blocks[:]), true
 }
 
-// trend is the rise of the demand in a second. It is the second lowest of the rises from block to block, so that a
-// step, a burst or noise makes none. A fall is no trend, since brokers leave only for what has happened.
-func (h *history) trend(lead time.Duration, now time.Time) Demand {
+// trend is the rise of the demand in a second, over about a window. It is the second lowest of the rises from block to
+// block, so that a step, a burst or noise makes none. A fall is no trend: brokers leave only for what has happened.
+func (h *history) trend(window time.Duration, now time.Time) Demand {
 	var blocks [trendBlocks]Demand
-	span := max(lead/trendPart, trendBlockMin)
+	span := max(window/trendBlocks, trendBlockMin)
 	if !h.means(blocks[:], span, now) {
 		return Demand{}
 	}
@@ -76,4 +79,18 @@ func (h *history) trend(lead time.Duration, now time.Time) Demand {
 		rises[i] = blocks[i+1].minus(blocks[i])
 	}
 	return ranked(rises[:], 1).atLeast(Demand{}).scaled(1 / span.Seconds())
+}
+
+// outlook is the present demand, and what the trend makes of it within the lead time.
+type outlook struct{ level, ahead Demand }
+
+// outlook takes the level from one window, and the trend from another.
+func (h *history) outlook(levelWindow, trendWindow, lead time.Duration, now time.Time) (outlook, bool) {
+	level, isKnown := h.level(levelWindow, now)
+	horizon := levelWindow/2 + lead // The level is that of the middle of its window.
+	return outlook{level, level.plus(h.trend(trendWindow, now).scaled(horizon.Seconds()))}, isKnown
+}
+
+func (o outlook) atLeast(other outlook) outlook {
+	return outlook{o.level.atLeast(other.level), o.ahead.atLeast(other.ahead)}
 }

@@ -74,6 +74,14 @@ func (m *Memory) slot(number int64) (Demand, bool) {
 	return slot.Demand, slot.Number == number
 }
 
+// latest is the demand of the last minutes.
+func (m *Memory) latest(now time.Time) (Demand, bool) {
+	if demand, isKnown := m.slot(slotAt(now)); isKnown {
+		return demand, true
+	}
+	return m.slot(slotAt(now) - 1)
+}
+
 // rise is by how much the demand rose within a span, a day ago. Today's level plus that rise follows growth, and a
 // weekend, more closely than yesterday's demand itself.
 func (m *Memory) rise(span time.Duration, now time.Time) Demand {

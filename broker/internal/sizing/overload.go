@@ -17,7 +17,8 @@ func (o *overload) correct(u usage, m *members, target float64, lead time.Durati
 	demand := u.demand
 	busiest := demand.times(u.busiest).highest()
 	// Moves take a part of the links, so beside them throttling does not show how much clients lack.
-	isSaturated := u.isThrottled && busiest >= min(saturatedFrom, target) && !m.isChanging
+	isFull := busiest >= min(saturatedFrom, target) && demand.highest() >= evenFrom*busiest*float64(len(m.staying))
+	isSaturated := u.isThrottled && isFull && !m.isChanging
 	if isSaturated {
 		demand = demand.scaled(max(1, 1/busiest))
 	}
@@ -38,5 +39,5 @@ func (o *overload) correct(u usage, m *members, target float64, lead time.Durati
 		*o = overload{began: now, members: len(m.staying)}
 	}
 	o.peak = o.peak.atLeast(demand)
-	return demand, now.Sub(o.began) >= overloadLasts
+	return demand, now.Sub(o.began) >= min(max(lead/overloadPart, overloadMin), overloadMax)
 }

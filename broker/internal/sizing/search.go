@@ -50,10 +50,10 @@ func (f *forecasts) grown(from int, d Demand, target float64) fit {
 	return best
 }
 
-// shrunk returns the fewest brokers, from first and below a size, that carry a demand with room to spare.
-func (f *forecasts) shrunk(first, below int, d Demand, target float64) (fit, bool) {
+// shrunk returns the fewest brokers, from first and below a size, whose pressure under a demand is below a bound.
+func (f *forecasts) shrunk(first, below int, d Demand, target, bound float64) (fit, bool) {
 	for size := first; size < below; size = f.members.nextSize(size) {
-		if next := f.fit(size, d); next.pressure(target) < leaveBelow {
+		if next := f.fit(size, d); next.pressure(target) < bound {
 			return next, true
 		}
 	}

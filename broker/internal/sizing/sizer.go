@@ -23,6 +23,8 @@ type Sizer struct {
 	policy Policy
 	// needed is the number that the load has asked for. The wish is higher while brokers that somebody added are held.
 	needed int
+	// crest is the highest level of demand since needed last rose.
+	crest float64
 	// asked is when needed rose above the members, until those brokers are active.
 	asked time.Time
 
@@ -59,9 +61,9 @@ type round struct {
 	Reading
 	usage usage
 	lead  time.Duration
-	// level is the present demand, and ahead the highest that is expected within the lead time.
-	level, ahead Demand
-	isKnown      bool
+	// outlook is zero unless isKnown.
+	outlook
+	isKnown bool
 }
 
 // Decide takes a reading, once in Interval. It reads and updates the memory.
@@ -88,6 +90,10 @@ func (s *Sizer) Decide(reading Reading, memory *Memory) Wish {
 	if chosen.size > s.needed && chosen.size > len(s.members.image.Nodes) && s.asked.IsZero() {
 		s.asked = r.Now
 	}
+	if chosen.size > s.needed {
+		s.crest = 0
+	}
+	s.crest = max(s.crest, r.level.highest())
 	s.needed = chosen.size
 
 	wish := Wish{Brokers: s.needed, Policy: s.policy, members: s.members, fit: chosen}
@@ -123,8 +129,8 @@ func (r *round) followMembers(memory *Memory) {
 
 // forecast returns the forecasts that are kept, or new ones.
 func (r *round) forecast() *forecasts {
-	if r.forecasts == nil || !r.forecasts.holdFor(r.members, r.level, r.policy.Target, r.Now) {
-		r.forecasts = newForecasts(r.Gather(), r.members, r.level, r.Now)
+	if r.forecasts == nil || !r.forecasts.holdFor(r.members, r.level, r.usage.fill, r.policy.Target, r.Now) {
+		r.forecasts = newForecasts(r.Gather(), r.members, r.level, r.usage.fill, r.Now)
 	}
 	return r.forecasts
 }
@@ -152,17 +158,24 @@ func (r *round) expect(memory *Memory) {
 	}
 	lead := min(r.lead, leadMax)
 	demand, isUrgent := r.overload.correct(r.usage, r.members, r.policy.Target, lead, r.Now)
+	if latest, isKnown := memory.latest(r.Now); isKnown && r.history.samples == nil {
+		r.history.seed(latest, r.Now)
+	}
 	r.history.add(demand, r.Now)
-	level, age, isKnown := r.history.level(lead, r.Now)
+
+	window := min(r.policy.Hold/calmPart, calmWindowMax)
+	calm, isKnown := r.history.outlook(window, max(lead, 2*window), lead, r.Now)
 	if isKnown {
-		memory.note(Slot{slotAt(r.Now), level})
-		byTrend := r.history.trend(lead, r.Now).scaled((age + lead).Seconds())
-		r.level = level
-		r.ahead = level.plus(byTrend.atLeast(memory.rise(lead, r.Now)))
+		memory.note(Slot{slotAt(r.Now), calm.level})
+		r.outlook = calm
+		r.ahead = calm.ahead.atLeast(calm.level.plus(memory.rise(lead, r.Now)))
+	}
+	quick, _ := r.history.outlook(quickWindow, lead, lead, r.Now)
+	if quick.ahead.highest() > surgeTimes*calm.level.highest() {
+		r.outlook = r.atLeast(quick)
 	}
 	if isUrgent {
-		r.level = r.level.atLeast(demand)
-		r.ahead = r.ahead.atLeast(demand)
+		r.outlook = r.atLeast(outlook{demand, demand})
 	}
 	r.isKnown = isKnown || isUrgent
 	r.planJoin()
@@ -171,8 +184,9 @@ func (r *round) expect(memory *Memory) {
 // planJoin keeps the lead time's plan up to date, while the cluster is at rest and has traffic.
 func (r *round) planJoin() {
 	present := len(r.members.staying)
-	isDue := present != r.join.from || r.Now.Sub(r.join.at) >= joinKept
-	if isDue && r.isKnown && r.usage.cost[linkIn] > 0 && !r.members.isChanging {
+	isOutdated := present != r.join.from || r.Now.Sub(r.join.at) >= joinKept
+	isDue := r.join.at.IsZero() || isOutdated && !r.members.isChanging
+	if isDue && r.isKnown && r.usage.cost[linkIn] > 0 {
 		next := r.members.sizeFrom(present + 1)
 		r.join = join{at: r.Now, from: present, brokers: next - present, copied: r.forecast().of(next).copied}
 	}
@@ -215,11 +229,15 @@ func (r *round) choose(memory *Memory, mayFall bool) fit {
 	}
 	// A broker that would be wanted again within a hold time stays.
 	held := r.hold.highest().atLeast(r.level.plus(memory.rise(r.lead+r.policy.Hold, r.Now)))
-	first := max(least, r.members.sizeFor(held, leaveBelow*target), r.sizeForWeakest())
+	bound := leaveAtCrestBelow
+	if held.highest() < leaveBelow*r.crest {
+		bound = leaveBelow
+	}
+	first := max(least, r.members.sizeFor(held, bound*target), r.sizeForWeakest())
 	if first >= size {
 		return chosen
 	}
-	if fewer, isFound := r.forecast().shrunk(first, size, held, target); isFound {
+	if fewer, isFound := r.forecast().shrunk(first, size, held, target, bound); isFound {
 		return fewer
 	}
 	return chosen

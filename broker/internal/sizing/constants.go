@@ -45,7 +45,7 @@ const (
 	// calmWindowMax. Noise that moves the number up would keep it there for a hold time.
 	levelBlocks, calmPart, calmWindowMax = 5, 3, 10 * time.Minute
 	// The level of quickWindow counts instead where it leads to surgeTimes as much. Noise does not reach that.
-	quickWindow, surgeTimes = 10 * time.Second, 1.5
+	quickWindow, surgeTimes = 10 * time.Second, 1.7
 	// The trend is taken from trendBlocks means, each of at least trendBlockMin.
 	trendBlocks, trendBlockMin = 6, 4 * time.Second
 	// leadMax bounds how far the trend and the day's memory are followed.

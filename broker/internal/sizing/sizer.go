@@ -23,7 +23,7 @@ type Sizer struct {
 	policy Policy
 	// needed is the number that the load has asked for. The wish is higher while brokers that somebody added are held.
 	needed int
-	// crest is the highest level of demand since needed last rose.
+	// crest is the highest calm level of demand since needed last rose.
 	crest float64
 	// asked is when needed rose above the members, until those brokers are active.
 	asked time.Time
@@ -93,7 +93,6 @@ func (s *Sizer) Decide(reading Reading, memory *Memory) Wish {
 	if chosen.size > s.needed {
 		s.crest = 0
 	}
-	s.crest = max(s.crest, r.level.highest())
 	s.needed = chosen.size
 
 	wish := Wish{Brokers: s.needed, Policy: s.policy, members: s.members, fit: chosen}
@@ -167,6 +166,7 @@ func (r *round) expect(memory *Memory) {
 	calm, isKnown := r.history.outlook(window, max(lead, 2*window), lead, r.Now)
 	if isKnown {
 		memory.note(Slot{slotAt(r.Now), calm.level})
+		r.crest = max(r.crest, calm.level.highest())
 		r.outlook = calm
 		r.ahead = calm.ahead.atLeast(calm.level.plus(memory.rise(lead, r.Now)))
 	}

@@ -172,6 +172,8 @@ kubernetes: build ## run kubernetes-scale on a real Kubernetes from conda-forge 
 	  bin/scenario run kubernetes-scale --setup kubernetes --image localhost/ister:0.0.0-test
 	deploy/kubetest/cluster.sh with bin/kubernetes/ister_0.0.0-test_*.oci.tar \
 	  sh -c '$(MAKE) setup-kubernetes IMAGE=localhost/ister:0.0.0-test && deploy/kubetest/size.sh'
+	deploy/kubetest/cluster.sh with bin/kubernetes/ister_0.0.0-test_*.oci.tar \
+	  deploy/kubetest/autoscale.sh localhost/ister:0.0.0-test
 
 .PHONY: browser
 browser: build browser-report ## the console and report.html in headless Chromium (needs chromium)

@@ -39,7 +39,8 @@ func (o skipping) GetStatus(context.Context, *adminv1.GetStatusRequest) (*adminv
 }
 
 func (o skipping) ListMembers(context.Context, *adminv1.ListMembersRequest) (*adminv1.ListMembersResponse, error) {
-	return &adminv1.ListMembersResponse{Members: []*adminv1.Member{{NodeId: 4, State: adminv1.Node_ACTIVE}}}, o.err
+	added := &adminv1.Member{NodeId: 4, State: adminv1.Node_ACTIVE}
+	return &adminv1.ListMembersResponse{Members: []*adminv1.Member{added}}, o.err
 }
 
 func (o skipping) GetOnboarding(context.Context, *adminv1.GetOnboardingRequest) (*adminv1.Onboarding, error) {

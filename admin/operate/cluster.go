@@ -144,7 +144,10 @@ func askCluster(ctx context.Context, c *client.Client, nodes []int32) (state, er
 	members := map[int32]bool{}
 	for _, b := range list.GetBrokers() {
 		members[b.GetBrokerId()] = true
-		s.brokers = append(s.brokers, Broker{Node: b.GetBrokerId(), Alive: !b.GetFenced(), Leaving: out[b.GetBrokerId()], Homeless: b.GetEndpoints().GetRaft() == ""})
+		s.brokers = append(s.brokers, Broker{
+			Node: b.GetBrokerId(), Rack: b.GetRack(), Alive: !b.GetFenced(), Leaving: out[b.GetBrokerId()],
+			Homeless: b.GetEndpoints().GetRaft() == "",
+		})
 	}
 	for _, node := range nodes {
 		if node == 0 || members[node] {

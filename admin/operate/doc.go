@@ -7,7 +7,7 @@
 //
 // Invariants:
 //
-//   - Next and Begin decide, from values alone; everything else carries out.
+//   - Next, Resize and Begin decide, from values alone; everything else carries out.
 //   - What is not known holds a pod, a volume or a start back. It is never taken for fine.
 //   - A volume is deleted only after the cluster has said that its broker gave up every replica and was removed.
 //   - The operator keeps nothing in memory that a new one could not find again.
@@ -16,6 +16,8 @@
 //
 //	doc.go          this page
 //	next.go         View, Next: what the operator does next
+//	resize.go       Resize: the size that follows the cluster's wanted number of brokers
+//	autoscale.go    reading that number, and setting the size
 //	begin.go        Start, Begin: how a broker begins: it forms the cluster, joins it, or waits
 //	kube.go         the Kubernetes API
 //	cluster.go      the cluster's admin API

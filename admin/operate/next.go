@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"time"
 )
 
 // View is what the operator knows at one moment.
@@ -21,6 +22,9 @@ type View struct {
 	Behind int
 	// KeepVolumes leaves the volumes of brokers that were taken out.
 	KeepVolumes bool
+	// Autoscale and Demand are for Resize. Demand is nil while the cluster gives no number.
+	Autoscale Bounds
+	Demand    *Demand
 }
 
 // wants reports whether the StatefulSet wants the pod of an ordinal.
@@ -35,6 +39,9 @@ type Pod struct {
 	Ending bool
 	// Serves is what its broker says: ready, not ready, or no answer.
 	Serves Answer
+	// Outdated: a rolling update is yet to replace it.
+	Outdated bool
+	Age      time.Duration
 }
 
 // Answer is yes, no, or not known.
@@ -63,6 +70,7 @@ type Claim struct {
 // Broker is a member of the cluster.
 type Broker struct {
 	Node  int32
+	Rack  string
 	Alive bool
 	// Leaving: it is being decommissioned, whoever asked for it.
 	Leaving bool

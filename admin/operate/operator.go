@@ -101,6 +101,10 @@ func (o *operator) pass(ctx context.Context) (busy bool, err error) {
 	if now.client != nil {
 		defer now.client.Close()
 	}
+	o.readDemand(ctx, &now)
+	if o.autoscale(ctx, now) {
+		return true, nil // Next would act on the old size, and drain brokers that are wanted again.
+	}
 	plan := Next(now.View)
 	failures := o.takeAll(ctx, now, plan.Actions)
 	o.answers.update(now, plan)
@@ -175,6 +179,8 @@ func (o *operator) look(ctx context.Context) (look, error) {
 	}
 	for ordinal, p := range now.pods {
 		pod := Pod{Ordinal: ordinal, Ending: p.GetDeletionTimestamp() != nil, Serves: standings[ordinal].serves}
+		pod.Outdated = isOutdated(now.set, p)
+		pod.Age = time.Since(p.GetCreationTimestamp().Time)
 		pod.Asks, pod.LetGo = o.answers.of(p)
 		now.Pods = append(now.Pods, pod)
 	}

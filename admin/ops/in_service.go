@@ -18,10 +18,11 @@ func isActive(m *adminv1.Member) bool { return m.GetState() == adminv1.Node_ACTI
 // takenOut is the refusal for a broker that somebody has taken out of service, which the controller does not undo by
 // itself. It is nil for any other. A nil member was removed.
 func takenOut(id int32, m *adminv1.Member) *client.Refusal {
+	state := strings.ToLower(m.GetState().String())
 	r := &client.Refusal{
 		Kind: adminv1.Refusal_PRECONDITION, Reason: "NODE_STATE_CONFLICT", Subject: fmt.Sprintf("node %d", id),
-		Message: fmt.Sprintf("broker %d is %s, so it does not come into service", id, strings.ToLower(m.GetState().String())),
-		Advice:  "if another broker is needed, start one with an empty data directory, and add that",
+		Message: fmt.Sprintf("broker %d is %s, so it does not come into service", id, state),
+		Advice:  "if another broker is needed, start one with --join and an empty data directory, and add that",
 	}
 	const toServe = "if it is to serve, run `%s`, and repeat this command"
 	outOfService := []adminv1.Node_State{adminv1.Node_CORDONED, adminv1.Node_DRAINING, adminv1.Node_DRAINED}

@@ -38,6 +38,7 @@ var sets = map[string]string{
 	"defaults":          ``,
 	"one broker":        `{replicas: 1, replicationFactor: 1, voters: 1}`,
 	"none":              `{replicas: 0}`,
+	"autoscale":         `{autoscale: {min: 3, max: 9}, settings: {scale_down_after: 1h, target_load_percent: 50}}`,
 	"five copies":       `{replicas: 9, replicationFactor: 5, voters: 5}`,
 	"no TLS":            `{tls: {enabled: false}, logins: {enabled: false}}`,
 	"own password":      `{logins: {adminSecret: company-login}}`,

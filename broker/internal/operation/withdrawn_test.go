@@ -159,7 +159,8 @@ func TestRebalanceSurvivesTheWithdrawalOfAnyTarget(t *testing.T) {
 		w.run()
 
 		o := w.image.Operations[id]
-		if o.State != metadata.OpSucceeded || o.Moves.Count(metadata.MoveFailed) > 0 || len(w.image.LiveOperations()) > 0 {
+		isClean := o.State == metadata.OpSucceeded && o.Moves.Count(metadata.MoveFailed) == 0
+		if !isClean || len(w.image.LiveOperations()) > 0 {
 			t.Fatalf("seed %d, node %d %s: expected a clean end\n%s", seed, withdrawn, way.name, w.describe())
 		}
 		var replicas []int

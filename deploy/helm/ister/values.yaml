@@ -6,6 +6,10 @@
 # null: three at the install, and afterwards as many as there are.
 replicas: null
 
+# With min and max, the operator sets the number of brokers by the load, in place of replicas. min is at least
+# replicationFactor and voters. settings.scale_down_after and settings.target_load_percent tune it.
+autoscale: null                # such as {min: 3, max: 9}; false turns it off again
+
 # The API server refuses a change of version that changes the size too, as helm rollback or helm template can give.
 # Set false if you may not create cluster-wide objects. Kubernetes before 1.30 gets no policy.
 admissionPolicy: true

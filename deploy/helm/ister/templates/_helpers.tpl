@@ -190,13 +190,40 @@ tolerations: {{- toYaml . | nindent 2 }}
 {{- end -}}
 {{- end }}
 
+{{- /* The value autoscale as MIN-MAX. Empty: it is off. */}}
+{{- define "ister.autoscale" -}}
+{{- with .Values.autoscale -}}
+  {{- if not (kindIs "map" .) -}}
+    {{- fail (printf "autoscale: got %v, expected bounds such as {min: 3, max: 9}, or false" .) -}}
+  {{- end -}}
+  {{- $min := int .min -}}
+  {{- $max := int .max -}}
+  {{- $floor := max $.Values.replicationFactor $.Values.voters -}}
+  {{- $services := int $.Values.external.brokersMax -}}
+  {{- if lt $min $floor -}}
+    {{- fail (printf "autoscale.min: got %d, expected at least %d, for replicationFactor and voters. Raise it" $min $floor) -}}
+  {{- else if lt $max $min -}}
+    {{- fail (printf "autoscale.max: got %d, expected at least autoscale.min, which is %d. Raise it" $max $min) -}}
+  {{- else if and $.Values.external.enabled (gt $max $services) -}}
+    {{- fail (printf "autoscale.max: got %d, and outside clients reach only %d brokers. Raise external.brokersMax" $max $services) -}}
+  {{- end -}}
+  {{- printf "%d-%d" $min $max -}}
+{{- end -}}
+{{- end }}
+
 {{- /* The size of the StatefulSet. An installed one changes only for a new value of replicas, and never together with
-the version. The field is always written, since Helm 3 resets it to 1 when a manifest drops it. */}}
+the version or under autoscale. Its size is always written, since Helm 3 resets it to 1 when a manifest drops it.
+Empty: autoscale is on and no StatefulSet was found. That may be helm template, whose size would undo the operator's. */}}
 {{- define "ister.replicas" -}}
 {{- $set := lookup "apps/v1" "StatefulSet" .Release.Namespace (include "ister.name" .) -}}
 {{- $isGiven := not (kindIs "invalid" .Values.replicas) -}}
 {{- $given := int .Values.replicas -}}
-{{- if not $set -}}
+{{- $autoscale := include "ister.autoscale" . -}}
+{{- if and (not $set) $autoscale -}}
+  {{- if $isGiven -}}
+    {{- fail (printf "replicas: got %d together with autoscale, which sets the size. Remove one of them" $given) -}}
+  {{- end -}}
+{{- else if not $set -}}
   {{- ternary $given 3 $isGiven -}}
 {{- else if or (not $isGiven) (eq $given (int $set.spec.replicas)) -}}
   {{- int $set.spec.replicas -}}
@@ -210,8 +237,11 @@ the version. The field is always written, since Helm 3 resets it to 1 when a man
   {{- $got := printf "replicas: got %d, and the StatefulSet has %d" $given $size -}}
   {{- $keep := printf "To keep the size, add --set replicas=%d" $size -}}
   {{- $scale := printf "kubectl --namespace %s scale statefulset/%s --replicas=%d" .Release.Namespace $set.metadata.name $given -}}
-  {{- if and $changesVersion $isRepeated -}}
+  {{- $isAutoscaled := or $autoscale (dig "metadata" "annotations" "ister-mq.io/autoscale" "" $set) -}}
+  {{- if and (or $changesVersion $isAutoscaled) $isRepeated -}}
     {{- $size -}}
+  {{- else if $isAutoscaled -}}
+    {{- fail (printf "%s. While autoscale is on or being turned off, no upgrade changes the size. Add --set replicas=null" $got) -}}
   {{- else if $changesVersion -}}
     {{- fail (printf "%s. A change of version never changes the size. %s. To change it, first run: %s" $got $keep $scale) -}}
   {{- else if or $isRepeated (eq $last "unknown") -}}
@@ -255,7 +285,7 @@ compaction_memory_bytes connections_max connections_per_address_max default_list
 disk_reserve_bytes format_level group_initial_delay group_members_max http_allowed_origins log_level login_lifetime
 move_bytes_per_second mqtt_dead_letter_topic mqtt_packet_bytes_max new_cluster offsets_retention oidc_audience
 oidc_ca_file oidc_clock_skew oidc_issuer oidc_jwks oidc_jwks_refresh oidc_missing_audience oidc_more_issuers
-oidc_principal_claim oidc_principal_prefix retired_grace transaction_timeout_max
+oidc_principal_claim oidc_principal_prefix retired_grace scale_down_after target_load_percent transaction_timeout_max
 {{- end }}
 
 {{- /* Settings reach the broker as environment variables, and it cannot tell a misspelled one from a foreign one. */}}

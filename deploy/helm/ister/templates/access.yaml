@@ -44,6 +44,9 @@ metadata:
   labels: {{- include "ister.labels" . | nindent 4 }}
 rules:
   - {apiGroups: [apps], resources: [statefulsets], resourceNames: [{{ $name }}], verbs: [get]}
+  {{- if include "ister.autoscale" . }}
+  - {apiGroups: [apps], resources: [statefulsets/scale], resourceNames: [{{ $name }}], verbs: [update]}
+  {{- end }}
   # A Role reaches only its own namespace. When that is deleted, the operator lets every broker go.
   - {apiGroups: [""], resources: [namespaces], verbs: [get]}
   - {apiGroups: [""], resources: [pods], verbs: [get, list, delete]}

@@ -4,7 +4,8 @@
 {{- $name := include "ister.name" . }}
 {{- $policy := printf "%s.%s.size" .Release.Namespace $name }}
 # helm rollback and helm template write a size without a look at the cluster. So the API server itself refuses a
-# change of version that changes the size.
+# change of version that changes the size, and under autoscale any manifest that does. The operator and kubectl scale
+# use the subresource scale, which this policy does not match.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
@@ -25,7 +26,15 @@ spec:
     - name: keepsRelease
       expression: >-
         object.metadata.?labels[?'app.kubernetes.io/version'] == oldObject.metadata.?labels[?'app.kubernetes.io/version']
+    - name: isAutoscaled
+      expression: >-
+        [object, oldObject].exists(o, o.metadata.?annotations[?'ister-mq.io/autoscale'].hasValue())
   validations:
+    - expression: object.spec.replicas == oldObject.spec.replicas || !variables.isAutoscaled
+      messageExpression: >-
+        'autoscale sets the number of brokers, and this would change it from ' + string(oldObject.spec.replicas) +
+        ' to ' + string(object.spec.replicas) + '. Repeat a helm upgrade, and use one in place of a rollback. ' +
+        'For manifests, see Autoscaling in docs/operate/kubernetes.md'
     - expression: object.spec.replicas == oldObject.spec.replicas || (variables.keepsImage && variables.keepsRelease)
       messageExpression: >-
         'this changes the version, and also the number of brokers from ' + string(oldObject.spec.replicas) + ' to ' +

@@ -20,9 +20,15 @@ metadata:
     ister-mq.io/volume-size: {{ .Values.storage.size | quote }}
     # The value replicas that was last given. By it, an upgrade tells a new size from one that is only repeated.
     ister-mq.io/given-replicas: {{ include "ister.givenReplicas" . | quote }}
+    {{- with include "ister.autoscale" . }}
+    # The operator sets the size within these bounds.
+    ister-mq.io/autoscale: {{ . | quote }}
+    {{- end }}
 spec:
   # This is the wanted size. Pods that are too many are told to end, and end once their data has moved: see preStop.
-  replicas: {{ include "ister.replicas" . }}
+  {{- with include "ister.replicas" . }}
+  replicas: {{ . }}
+  {{- end }}
   serviceName: {{ $name }}-peers
   # After an outage of all pods no broker can be ready before a majority runs.
   podManagementPolicy: Parallel

@@ -48,6 +48,8 @@ const (
 	quickWindow, surgeTimes = 10 * time.Second, 1.7
 	// The trend is taken from trendBlocks means, each of at least trendBlockMin.
 	trendBlocks, trendBlockMin = 6, 4 * time.Second
+	// costWindow is how long a higher cost in disk time or CPU has to last, for the most part. Retention runs twice in it.
+	costWindow = time.Minute
 	// leadMax bounds how far the trend and the day's memory are followed.
 	leadMax = 2 * time.Hour
 	// startGuess is a broker's start until one has been seen. One that takes more than startMax waited for a person.

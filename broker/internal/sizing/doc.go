@@ -17,8 +17,10 @@
 //	constants.go  every constant, with its unit and reason
 //	sizer.go      Sizer: when the number rises, and when it falls
 //	wish.go       Wish: the number with its reason
+//	reason.go     which reason that is
 //	demand.go     Reading, and the Demand that it shows
 //	overload.go   what counts while the cluster is overloaded, and just after
+//	work.go       the cost of disk time and CPU, which more brokers need not lower
 //	history.go    the level and the trend of recent demand
 //	memory.go     Memory: the last day's demand, and how long brokers take to start
 //	hold.go       the highest demand of the hold time

@@ -36,11 +36,11 @@ type News struct {
 	Start Start  `json:"start,omitzero"`
 }
 
-// Since returns the slots from that of a time on, and the start.
+// Since returns what may have changed since a time. A level is noted for the middle of its window.
 func (m *Memory) Since(from time.Time) News {
 	news := News{Start: m.start}
 	for _, slot := range m.slots {
-		if slot.Number > 0 && slot.Number >= slotAt(from) {
+		if slot.Number > 0 && slot.Number >= slotAt(from.Add(-calmWindowMax)) {
 			news.Slots = append(news.Slots, slot)
 		}
 	}

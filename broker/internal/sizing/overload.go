@@ -17,12 +17,12 @@ func (o *overload) correct(u usage, m *members, target float64, lead time.Durati
 	demand := u.demand
 	busiest := demand.times(u.busiest).highest()
 	// Moves take a part of the links, so beside them throttling does not show how much clients lack.
-	isFull := busiest >= min(saturatedFrom, target) && demand.highest() >= evenFrom*busiest*float64(len(m.staying))
+	isFull := busiest >= min(saturatedFrom, target) && demand.highest() >= evenFrom*busiest*float64(u.brokers)
 	isSaturated := u.isThrottled && isFull && !m.isChanging
 	if isSaturated {
 		demand = demand.scaled(max(1, 1/busiest))
 	}
-	isBusy := demand.highest() >= busyTimes*target*float64(len(m.staying))
+	isBusy := demand.highest() >= busyTimes*target*float64(u.brokers)
 
 	isRelieved := !o.began.IsZero() && len(m.staying) > o.members
 	if isRelieved && (m.isChanging || o.backlogUntil.IsZero()) {

@@ -3,6 +3,7 @@ package sizing
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"time"
 
 	"github.com/ister-mq/ister/broker/internal/bandwidth"
@@ -23,7 +24,7 @@ type Sizer struct {
 	policy Policy
 	// needed is the number that the load has asked for. The wish is higher while brokers that somebody added are held.
 	needed int
-	// crest is the highest calm level of demand since needed last rose.
+	// crest is the highest calm level of demand since needed last rose. It is infinite before the first rise.
 	crest float64
 	// asked is when needed rose above the members, until those brokers are active.
 	asked time.Time
@@ -32,6 +33,7 @@ type Sizer struct {
 	members   *members
 	history   history
 	overload  overload
+	workCost  workCost
 	hold      hold
 	forecasts *forecasts // nil: none is kept
 	join      join
@@ -49,7 +51,7 @@ type join struct {
 func NewSizer(policy Policy, needed int) *Sizer {
 	policy.Target = cmp.Or(policy.Target, DefaultTarget)
 	policy.Hold = cmp.Or(policy.Hold, DefaultHold)
-	return &Sizer{policy: policy, needed: needed}
+	return &Sizer{policy: policy, needed: needed, crest: math.Inf(1)}
 }
 
 // Needed is what the next controller begins with.
@@ -64,6 +66,10 @@ type round struct {
 	// outlook is zero unless isKnown.
 	outlook
 	isKnown bool
+
+	obstacle       Reason // to a fall, or empty
+	obstacleDetail string
+	mayFall        bool
 }
 
 // Decide takes a reading, once in Interval. It reads and updates the memory.
@@ -73,25 +79,26 @@ func (s *Sizer) Decide(reading Reading, memory *Memory) Wish {
 	r.lead = r.leadTime(memory)
 	r.expect(memory)
 
-	obstacle, subject := r.obstacle()
+	r.obstacle, r.obstacleDetail = r.findObstacle()
 	sound := min(r.Now.Sub(s.previous), s.policy.Hold/2)
-	if obstacle != "" || s.previous.IsZero() {
+	if r.obstacle != "" || s.previous.IsZero() {
 		sound = 0
 	}
 	s.previous = r.Now
 	s.hold.pass(sound, s.policy.Hold, r.ahead)
 
-	mayFall := obstacle == "" && !s.members.isChanging && s.hold.isOver(s.policy.Hold)
-	chosen := r.choose(memory, mayFall)
+	r.mayFall = r.obstacle == "" && !s.members.isChanging && s.hold.isOver(s.policy.Hold)
+	chosen := r.choose(memory)
 	if chosen.size != s.needed && s.forecasts != nil && r.Now.Sub(s.forecasts.at) > forecastFresh {
 		s.forecasts = nil
-		chosen = r.choose(memory, mayFall)
+		chosen = r.choose(memory)
 	}
 	if chosen.size > s.needed && chosen.size > len(s.members.image.Nodes) && s.asked.IsZero() {
 		s.asked = r.Now
 	}
 	if chosen.size > s.needed {
 		s.crest = 0
+		s.workCost.noteRise(s.members)
 	}
 	s.needed = chosen.size
 
@@ -102,7 +109,7 @@ func (s *Sizer) Decide(reading Reading, memory *Memory) Wish {
 	if r.usage.cost[linkIn] > 0 {
 		wish.Lead = r.lead
 	}
-	r.explain(&wish, obstacle, subject)
+	r.explain(&wish)
 	return wish
 }
 
@@ -156,7 +163,8 @@ func (r *round) expect(memory *Memory) {
 		return
 	}
 	lead := min(r.lead, leadMax)
-	demand, isUrgent := r.overload.correct(r.usage, r.members, r.policy.Target, lead, r.Now)
+	steadied := r.workCost.steadied(r.usage, r.members, r.policy.Target, r.Now)
+	demand, isUrgent := r.overload.correct(steadied, r.members, r.policy.Target, lead, r.Now)
 	if latest, isKnown := memory.latest(r.Now); isKnown && r.history.samples == nil {
 		r.history.seed(latest, r.Now)
 	}
@@ -165,7 +173,7 @@ func (r *round) expect(memory *Memory) {
 	window := min(r.policy.Hold/calmPart, calmWindowMax)
 	calm, isKnown := r.history.outlook(window, max(lead, 2*window), lead, r.Now)
 	if isKnown {
-		memory.note(Slot{slotAt(r.Now), calm.level})
+		memory.note(Slot{slotAt(r.Now.Add(-window / 2)), calm.level})
 		r.crest = max(r.crest, calm.level.highest())
 		r.outlook = calm
 		r.ahead = calm.ahead.atLeast(calm.level.plus(memory.rise(lead, r.Now)))
@@ -192,8 +200,8 @@ func (r *round) planJoin() {
 	}
 }
 
-// obstacle says why the readings cannot be trusted to let a broker go.
-func (r *round) obstacle() (Reason, string) {
+// findObstacle says why the readings cannot be trusted to let a broker go.
+func (r *round) findObstacle() (Reason, string) {
 	if r.members.fault != "" {
 		return Fault, r.members.fault
 	}
@@ -212,7 +220,7 @@ func (r *round) obstacle() (Reason, string) {
 }
 
 // choose returns the size that is needed now.
-func (r *round) choose(memory *Memory, mayFall bool) fit {
+func (r *round) choose(memory *Memory) fit {
 	least, _ := r.members.least(r.Voters)
 	size, target := max(r.needed, least), r.policy.Target
 	if !r.isKnown {
@@ -224,15 +232,12 @@ func (r *round) choose(memory *Memory, mayFall bool) fit {
 	if !isMeasured || chosen.pressure(target) >= 1 {
 		chosen = r.forecast().grown(size, r.ahead, target)
 	}
-	if !mayFall || chosen.size > r.needed {
+	if !r.mayFall || chosen.size > r.needed {
 		return chosen
 	}
 	// A broker that would be wanted again within a hold time stays.
 	held := r.hold.highest().atLeast(r.level.plus(memory.rise(r.lead+r.policy.Hold, r.Now)))
-	bound := leaveAtCrestBelow
-	if held.highest() < leaveBelow*r.crest {
-		bound = leaveBelow
-	}
+	bound := r.leaveBound()
 	first := max(least, r.members.sizeFor(held, bound*target), r.sizeForWeakest())
 	if first >= size {
 		return chosen
@@ -243,6 +248,14 @@ func (r *round) choose(memory *Memory, mayFall bool) fit {
 	return chosen
 }
 
+// leaveBound is the pressure that fewer brokers must stay below.
+func (r *round) leaveBound() float64 {
+	if r.hold.highest().highest() < leaveBelow*r.crest {
+		return leaveBelow
+	}
+	return leaveAtCrestBelow
+}
+
 // sizeForWeakest keeps a broker from getting busy whose disk or link is slower than that of its peers.
 func (r *round) sizeForWeakest() int {
 	var highest float64
@@ -250,31 +263,4 @@ func (r *round) sizeForWeakest() int {
 		highest = max(highest, b.Figure.Ratio)
 	}
 	return r.members.sizeFor(Demand{highest * float64(len(r.Brokers))}, busyTimes*r.policy.Target)
-}
-
-// explain sets the reason of a wish.
-func (r *round) explain(w *Wish, obstacle Reason, subject string) {
-	target := r.policy.Target
-	least, leastReason := r.members.least(r.Voters)
-	isMissing := w.Brokers > len(r.members.staying)
-	isForLoad := r.members.sizeFor(r.ahead, leaveBelow*target) >= w.Brokers || w.fit.load.highest() >= leaveBelow*target
-	isForDisks := w.fit.fill/fillMax > w.fit.load.highest()/target
-	switch {
-	case w.fit.load.highest() >= target && r.forecasts != nil && r.forecasts.heaviestName != "":
-		w.Reason, w.subject = PartitionHot, r.forecasts.heaviestName
-	case w.Brokers == least && (isMissing || obstacle == ""):
-		w.Reason = leastReason
-	case obstacle != "" && !(isMissing && r.isKnown):
-		w.Reason, w.subject = obstacle, subject
-	case w.Brokers > r.needed:
-		w.Reason = Hold
-	case isForDisks && w.fit.fill*float64(w.Brokers) >= leaveBelow*fillMax*float64(w.Brokers-1):
-		w.Reason = Disks
-	case !isForLoad && !isMissing:
-		w.Reason = Hold
-	case r.level.highest() < leaveBelow*r.ahead.highest():
-		w.Reason = LoadAhead
-	default:
-		w.Reason = Load
-	}
 }

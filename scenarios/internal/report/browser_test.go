@@ -53,7 +53,7 @@ var measureJS string
 // BROWSER_SHOTS.
 func TestPageInABrowser(t *testing.T) {
 	c := chromium.Start(t)
-	for _, name := range []string{"recorded", "recorded-failed", "lost", "program", "outage"} {
+	for _, name := range []string{"recorded", "recorded-failed", "lost", "program", "outage", "objective"} {
 		path := filepath.Join(t.TempDir(), name+".html")
 		if err := os.WriteFile(path, pageOf(t, name), 0o644); err != nil {
 			t.Fatal(err)
@@ -73,7 +73,8 @@ func TestPageInABrowser(t *testing.T) {
 			if look.width > 1000 && (s.Height > 2000 || s.Timeline < 0.85*float64(look.width)) {
 				t.Errorf("%s: the page opens %.0f pixels high, with a timeline %.0f wide", title, s.Height, s.Timeline)
 			}
-			if name != "program" && name != "outage" && (len(s.Charts) < 6 || s.Bars < 10) {
+			isRecorded := name != "program" && name != "outage" && name != "objective"
+			if isRecorded && (len(s.Charts) < 6 || s.Bars < 10) {
 				t.Errorf("%s: %d charts and %d bars", title, len(s.Charts), s.Bars)
 			}
 			boxes[fmt.Sprint(look.width)] = shown{Charts: s.Charts, Sections: s.Sections}
@@ -98,6 +99,11 @@ func pageOf(t *testing.T, name string) []byte {
 	}
 	if name == "outage" {
 		return outageRun().page(t)
+	}
+	if name == "objective" {
+		e := outageRun()
+		e.history.Objectives = append(e.history.Objectives, wave())
+		return e.page(t)
 	}
 	from := name
 	if name == "lost" {

@@ -49,6 +49,8 @@ type plot struct {
 	stacked            bool // each line is drawn on top of the one before
 	series             []series
 	marks              []mark
+	marksAreMisses     bool // the marks are windows that missed an objective, and no disturbances
+	hidesTimes         bool // the plot below has the same axis of time, and writes it
 }
 
 // render draws the plot as a figure.
@@ -67,6 +69,9 @@ func (p plot) render() template.HTML {
 	class := "plot"
 	if p.stacked {
 		class += " stack"
+	}
+	if p.marksAreMisses {
+		class += " misses"
 	}
 	var b strings.Builder
 	fmt.Fprintf(&b, `<figure class="%s"><figcaption>%s</figcaption><div class="frame"><div class="y" aria-hidden="true">`, class, p.legend())
@@ -92,6 +97,9 @@ func (p plot) render() template.HTML {
 	for _, m := range p.marks {
 		left := x(m.from)
 		fmt.Fprintf(&b, `<rect class="mark" x="%.1f" y="0" width="%.1f" height="%g"><title>%s</title></rect>`, left, math.Max(2, x(m.to)-left), plotHeight, html.EscapeString(m.text))
+	}
+	if p.hidesTimes {
+		return template.HTML(b.String() + `</svg></div></figure>`)
 	}
 	b.WriteString(`</svg><div class="x" aria-hidden="true">`)
 	for _, at := range timeTicks(p.from, p.to) {
@@ -144,7 +152,11 @@ func (p plot) legend() string {
 		fmt.Fprintf(&b, ` <span class="key"><svg width="22" height="8" aria-hidden="true"><path class="line %s" d="M1 4H21"/></svg>%s</span>`, s.class, html.EscapeString(s.name))
 	}
 	if len(p.marks) > 0 {
-		b.WriteString(` <span class="key"><svg width="14" height="10" aria-hidden="true"><rect class="mark" width="14" height="10"/></svg>disturbed</span>`)
+		meaning := "disturbed"
+		if p.marksAreMisses {
+			meaning = "missed"
+		}
+		b.WriteString(` <span class="key"><svg width="14" height="10" aria-hidden="true"><rect class="mark" width="14" height="10"/></svg>` + meaning + `</span>`)
 	}
 	return b.String()
 }

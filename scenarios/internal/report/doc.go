@@ -23,6 +23,7 @@
 //	charts.go    plots over time, bars
 //	traffic.go   what clients saw: over the run, and around each disturbance
 //	by_broker.go  the traffic of each broker over the run
+//	objective.go  the load, the brokers and the latency of each load.objective
 //	balance.go   leaders, replicas and moves: before, after and over time
 //	excerpt.go   the history around violations, and sends of unknown outcome
 //	ndjson.go    progress as lines of JSON

@@ -65,6 +65,7 @@ type page struct {
 	Close      []*disturbed
 	Rate, Wait template.HTML
 	ByBroker   template.HTML
+	Objectives []pageObjective
 
 	Balances                 []*balanced
 	Leaders, Replicas, Moves template.HTML
@@ -114,6 +115,7 @@ func HTML(r *runfile.Run, h *history.History, events []runfile.Event, dir fs.FS)
 	loads := waitsOf(h)
 	p.inspect(h, loads, samples, dir)
 	p.traffic(h, loads)
+	p.Objectives = objectivesOf(h, p.More)
 	p.Balances = balances(r, samples, p.Disturbed)
 	p.Leaders, p.Replicas, p.Moves = overTime(r, samples, marksOf(p.Disturbed))
 	if p.Leaders == "" {

@@ -31,6 +31,7 @@
 //	doctor.go           doctor
 //	verifying.go        verify
 //	table.go            table
+//	table_figures.go    its builds and ratios
 //	lint.go             lint
 //	lint_sarif.go       its findings for code scanning
 //	schema.go           the JSON Schema of scenario files

@@ -27,6 +27,8 @@ type table struct {
 	Title    string        `json:"title"`
 	Runs     []tableColumn `json:"runs"`
 	Rows     []tableRow    `json:"rows"`
+	// LongestGap is absent if no run has sent anything.
+	LongestGap *tableRow `json:"longest_gap,omitempty"`
 	// Disagreements says in words what came out differently.
 	Disagreements []string `json:"disagreements"`
 }
@@ -36,6 +38,7 @@ type tableColumn struct {
 	Name      string          `json:"name"` // its setup, numbered where there are several of it
 	RunID     string          `json:"run_id"`
 	Setup     string          `json:"setup"`
+	Build     string          `json:"build"`
 	Verdict   runfile.Verdict `json:"verdict"`
 	Seed      int64           `json:"seed"`
 	TookMS    int64           `json:"took_ms"`
@@ -50,13 +53,18 @@ type tableRow struct {
 	Guard    bool         `json:"guard,omitempty"`
 	Cells    []*tableCell `json:"cells"` // one for each run; null: not judged there
 	Disagree bool         `json:"disagree"`
+	// Differs says that the runs have observed different values, even if all are within the bound.
+	Differs bool `json:"differs"`
 }
 
 type tableCell struct {
-	Status   runfile.CheckStatus `json:"status"`
+	Status   runfile.CheckStatus `json:"status,omitempty"` // "" for a figure without a bound
 	Observed string              `json:"observed"`
 	Op       string              `json:"op"`
 	Expected string              `json:"expected"`
+	// Value is Observed if that is a number, and Ratio is Value over that of the first run, unless that is 0.
+	Value *float64 `json:"value,omitempty"`
+	Ratio *float64 `json:"ratio,omitempty"`
 }
 
 // tablesOf puts runs side by side, a table for each scenario in order of names.
@@ -87,19 +95,26 @@ func tableOf(runs []*runfile.Run) table {
 		if count[r.Setup] > 1 {
 			name = fmt.Sprintf("%s %d", name, seen[r.Setup])
 		}
-		t.Runs = append(t.Runs, tableColumn{Name: name, RunID: r.ID, Setup: r.Setup, Verdict: r.Verdict, Seed: r.Seed, TookMS: r.TookMS - r.PreparedMS, Directory: r.Directory})
+		t.Runs = append(t.Runs, tableColumn{
+			Name: name, RunID: r.ID, Setup: r.Setup, Build: buildOf(r), Verdict: r.Verdict, Seed: r.Seed,
+			TookMS: r.TookMS - r.PreparedMS, Directory: r.Directory,
+		})
 		for _, check := range slices.Concat(r.Guards, r.Criteria, r.Skipped) {
 			key := fmt.Sprint(check.Guard, check.Aspect, "/", check.ID)
 			if _, ok := at[key]; !ok {
 				at[key] = len(t.Rows)
 				t.Rows = append(t.Rows, tableRow{Aspect: check.Aspect, ID: check.ID, Title: check.Title, Guard: check.Guard, Cells: make([]*tableCell, len(runs))})
 			}
-			t.Rows[at[key]].Cells[i] = &tableCell{Status: check.Status, Observed: check.Observed, Op: check.Op, Expected: check.Expected}
+			t.Rows[at[key]].Cells[i] = &tableCell{
+				Status: check.Status, Observed: check.Observed, Op: check.Op, Expected: check.Expected,
+				Value: figureOf(check),
+			}
 		}
 	}
 	t.Rows = slices.DeleteFunc(t.Rows, func(row tableRow) bool { return row.Guard && row.met() })
 	t.group()
 	t.compare()
+	t.LongestGap = longestGapRow(runs)
 	return t
 }
 
@@ -148,6 +163,7 @@ func (t *table) compare() {
 				missing[j]++
 			}
 		}
+		row.measure()
 		row.Disagree = len(seen) > 1
 		if row.Disagree {
 			t.Disagreements = append(t.Disagreements, fmt.Sprintf("%s/%s: %s", row.Aspect, row.ID, strings.Join(words, ", ")))
@@ -175,7 +191,7 @@ func (c *tableCell) text() string {
 	switch {
 	case c == nil:
 		return "-"
-	case c.Status == runfile.CheckPass:
+	case !c.isFlagged():
 		return c.Observed
 	case c.Status == runfile.CheckFail:
 		return "FAIL " + c.Observed
@@ -184,6 +200,11 @@ func (c *tableCell) text() string {
 		return "SKIP"
 	}
 	return "NONE"
+}
+
+// isFlagged reports a cell that is missing, or has a bound and did not pass.
+func (c *tableCell) isFlagged() bool {
+	return c == nil || c.Status != runfile.CheckPass && c.Status != ""
 }
 
 func (row tableRow) label() string {
@@ -200,7 +221,7 @@ func (row tableRow) want() string {
 		if cell == nil {
 			continue
 		}
-		switch text := cell.Op + " " + cell.Expected; {
+		switch text := strings.TrimSpace(cell.Op + " " + cell.Expected); {
 		case want == "":
 			want = text
 		case want != text:
@@ -248,11 +269,13 @@ func (t table) write(out io.Writer) {
 	for from := 0; from < len(t.Runs); from += fit {
 		t.part(out, from, min(len(t.Runs), from+fit))
 	}
+	fmt.Fprintln(out, "builds")
+	twoColumns(out, "  ", xslices.Map(t.Runs, func(c tableColumn) [2]string { return [2]string{c.Name, c.Build} }))
 	for _, line := range t.Disagreements {
 		fold(out, "DISAGREE ", line, "")
 	}
-	if len(t.Disagreements) == 0 && len(t.Runs) > 1 {
-		fmt.Fprintln(out, "the runs agree on every criterion and on the verdict")
+	if sentence := t.agreement(); sentence != "" {
+		fmt.Fprintln(out, sentence)
 	}
 }
 
@@ -278,7 +301,7 @@ func (t table) part(out io.Writer, from, to int) {
 		line(" ", label, "", cells[i][from:to])
 	}
 	aspect := ""
-	for _, row := range t.Rows {
+	for _, row := range t.figureRows() {
 		if row.Aspect != aspect {
 			aspect = row.Aspect
 			fmt.Fprintln(out, aspect)
@@ -289,6 +312,9 @@ func (t table) part(out io.Writer, from, to int) {
 			mark = "!"
 		}
 		line(mark, row.label(), row.want(), texts)
+		if row.hasRatios() {
+			line(" ", "  ratio to "+t.Runs[0].Name, "", xslices.Map(row.Cells[from:to], (*tableCell).ratio))
+		}
 	}
 }
 
@@ -314,16 +340,21 @@ func (t table) markdown(out io.Writer) {
 	}
 	row(head...)
 	row(rule...)
+	builds := xslices.Map(t.Runs, func(column tableColumn) string { return escape(column.Build) })
+	row(append([]string{"**build**", ""}, builds...)...)
 	labels, cells := t.summary()
 	for i, label := range labels {
 		row(append([]string{"**" + label + "**", ""}, cells[i]...)...)
 	}
-	for _, r := range t.Rows {
-		texts := []string{escape(r.Aspect + ": " + r.label()), escape(r.want())}
-		for _, cell := range r.Cells {
+	for _, r := range t.figureRows() {
+		texts := []string{escape(strings.TrimPrefix(r.Aspect+": "+r.label(), ": ")), escape(r.want())}
+		for i, cell := range r.Cells {
 			text := escape(cell.text())
-			if cell == nil || cell.Status != runfile.CheckPass {
+			if cell.isFlagged() {
 				text = "**" + text + "**"
+			}
+			if i > 0 && r.hasRatios() && cell != nil && cell.Ratio != nil {
+				text += " (" + cell.ratio() + ")"
 			}
 			texts = append(texts, text)
 		}
@@ -333,8 +364,8 @@ func (t table) markdown(out io.Writer) {
 	for _, line := range t.Disagreements {
 		fmt.Fprintln(out, "- disagree: "+escape(line))
 	}
-	if len(t.Disagreements) == 0 && len(t.Runs) > 1 {
-		fmt.Fprintln(out, "The runs agree on every criterion and on the verdict.")
+	if sentence := t.agreement(); sentence != "" {
+		fmt.Fprintln(out, strings.ToUpper(sentence[:1])+sentence[1:]+".")
 	}
 	fmt.Fprintln(out)
 }
@@ -346,7 +377,10 @@ func (c *common) tableCommand() *cobra.Command {
 		Long: `Put runs of one scenario side by side: what each criterion was on each setup, and where two of them disagree.
 Runs of several scenarios give a table each. Without RUN it is the newest ended run on each setup, of
 --scenario or of the scenario that ran last. Exit code 1 when the runs of a scenario disagree on a criterion
-or on the verdict.`,
+or on the verdict.
+
+The table names the build of each run. Where a figure differs, it gives the ratio to the first run's. That
+alone is no disagreement, and the exit code stays 0.`,
 		Example: `  ister scenario table
   ister scenario table --scenario broker-scaling --format md
   ister scenario table evidence/*/*/`,

@@ -3,8 +3,10 @@ package command
 import (
 	"encoding/json"
 	"fmt"
+	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -126,5 +128,78 @@ func TestUsageErrorsOfTable(t *testing.T) {
 	}
 	if code, _, errOut := scenario(t, fakecluster.Setup{}, "table", "--runs-dir", t.TempDir()); code != runfile.ExitUsage || !strings.Contains(errOut, "no ended run of any scenario") {
 		t.Errorf("exit %d, %s", code, errOut)
+	}
+}
+
+// withGap is a run that has passed with some produce gap.
+func withGap(ms float64, versions map[string]string) *runfile.Run {
+	gap := runfile.Check{
+		Aspect: "scale-up", ID: "gap", Title: "longest gap of the join, ms", Op: "<=", Expected: "2000",
+		Observed: fmt.Sprint(ms), Value: ms, Status: runfile.CheckPass,
+	}
+	lost := runfile.Check{
+		Aspect: "scale-up", ID: "lost", Title: "records lost", Op: "==", Expected: "0",
+		Observed: "0", Value: 0.0, Status: runfile.CheckPass,
+	}
+	return &runfile.Run{
+		Scenario: "sample", Title: "A sample", Setup: "process", Verdict: runfile.Pass, Seed: 7, TookMS: 12345,
+		Criteria: []runfile.Check{gap, lost}, LongestGap: &runfile.Gap{MS: ms + 46}, Versions: versions,
+	}
+}
+
+func printed(t *testing.T, format string, runs ...*runfile.Run) string {
+	t.Helper()
+	var out strings.Builder
+	if err := printTables(&out, format, tablesOf(runs)); err != nil {
+		t.Fatal(err)
+	}
+	return out.String()
+}
+
+func TestTableNamesBuildsAndGivesRatios(t *testing.T) {
+	t.Parallel()
+	before := withGap(754, map[string]string{
+		"broker_version": "0.6.0-dev+944090e0", "broker_sha256": strings.Repeat("7d2306b6", 8),
+	})
+	after := withGap(260, map[string]string{"broker": "Apache Kafka 4.3.1"})
+	for _, format := range []string{"text", "md", "json"} {
+		out := printed(t, format, before, after)
+		if strings.Contains(out, "runs agree") {
+			t.Errorf("%s: gaps of 754 and 260 ms agree:\n%s", format, out)
+		}
+		for _, want := range []string{"0.6.0-dev+944090e0", "7d2306b67d23", "Apache Kafka 4.3.1", "0.34", "0.38"} {
+			if !strings.Contains(out, want) {
+				t.Errorf("%s lacks %s:\n%s", format, want, out)
+			}
+		}
+	}
+}
+
+// The runs agree exactly if their figures are the same, and a ratio needs a first figure that is not 0.
+func TestTableAgreesOnlyOnEqualFigures(t *testing.T) {
+	t.Parallel()
+	draw := rand.New(rand.NewPCG(1, 0))
+	for range 200 {
+		var runs []*runfile.Run
+		var gaps []float64
+		for range 2 + draw.IntN(5) {
+			gaps = append(gaps, []float64{0, 260, 260, 260, 260, 260.5, 1e6}[draw.IntN(7)])
+			runs = append(runs, withGap(gaps[len(gaps)-1], nil))
+		}
+		out := printed(t, "text", runs...)
+		if areEqual := slices.Min(gaps) == slices.Max(gaps); strings.Contains(out, "runs agree") != areEqual {
+			t.Fatalf("gaps %v:\n%s", gaps, out)
+		}
+		var tables []struct {
+			Rows []struct{ Cells []struct{ Ratio *float64 } }
+		}
+		if err := json.Unmarshal([]byte(printed(t, "json", runs...)), &tables); err != nil {
+			t.Fatal(err)
+		}
+		for i, cell := range tables[0].Rows[0].Cells {
+			if hasRatio := gaps[0] != 0; hasRatio != (cell.Ratio != nil) || hasRatio && *cell.Ratio != gaps[i]/gaps[0] {
+				t.Fatalf("gaps %v: run %d has the ratio %v", gaps, i, cell.Ratio)
+			}
+		}
 	}
 }

@@ -217,11 +217,22 @@ func clusterStart(ctx context.Context, env *Env, in startInputs) (startOutputs, 
 	if n := len(out.Names); n > 0 {
 		out.First, out.Middle, out.Last = out.Names[0], out.Names[n/2], out.Names[n-1]
 	}
+	noteVersion(ctx, env.ClusterEnv, out.First)
 	env.Processes.noteRemoteBrokers(ctx)
 	env.Changes.noteOwnersChanges(ctx)
 	env.Changes.noteOwnersForks(ctx)
 	env.hasStarted = true
 	return out, nil
+}
+
+// noteVersion adds a broker's version to the run's record, where that has only a digest of the build.
+func noteVersion(ctx context.Context, env *ClusterEnv, name string) {
+	if env.Versions["broker_sha256"] == "" || env.Versions["broker_version"] != "" {
+		return
+	}
+	if version, err := versionOf(ctx, env, name); err == nil { // No verdict rests on it.
+		env.Versions["broker_version"] = version
+	}
 }
 
 // nothingInTheWay refuses a cluster that has topics of the names that the run

@@ -33,8 +33,8 @@ func TestACurveWithWeightsAndStoredBytesIsSentInFull(t *testing.T) {
 	for _, producers := range []int{1, 3} {
 		_, recorder, bootstrap := streamOn(t, "a", "b", "idle")
 		// The curve holds 50 records, and the weights make 100 and 25 of them.
-		curve := history.NewCurve(
-			history.Point{}, history.Point{At: 50 * time.Millisecond, Rate: 1000}, history.Point{At: 100 * time.Millisecond})
+		curve := history.NewCurve(history.Point{},
+			history.Point{At: 50 * time.Millisecond, Rate: 1000}, history.Point{At: 100 * time.Millisecond})
 		l, err := Start(t.Context(), Config{
 			ID: "l", Bootstrap: bootstrap, Topics: []string{"a", "b", "idle"}, Keys: 4, Consume: true,
 			Producers: producers, Curve: curve, Shapes: []Shape{

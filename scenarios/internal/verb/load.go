@@ -47,7 +47,7 @@ type loadStartInputs struct {
 type loadOutputs struct {
 	ID     string `json:"id" doc:"name of the load"`
 	Topics int64  `json:"topics" doc:"how many topics"`
-	Rate   int64  `json:"rate" doc:"records per second on all topics together at the start, rounded up"`
+	Rate   int64  `json:"rate" doc:"records per second on all topics together at the start, rounded"`
 	Client string `json:"client" doc:"the client library that it uses"`
 }
 
@@ -151,7 +151,8 @@ type duringOutputs struct {
 
 func init() {
 	define(meta{
-		name: "load.start", risk: spec.Additive, doc: "Produce records at a steady rate or along a curve, with a consumer that reads them as they arrive.",
+		name: "load.start", risk: spec.Additive,
+		doc:     "Produce records at a steady rate or along a curve, with a consumer that reads them as they arrive.",
 		command: "<a Kafka client producing {rate} records/s to each of {topics}>",
 		core:    true, main: "topics",
 	}, loadStart, nil)

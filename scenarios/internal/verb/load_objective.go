@@ -107,8 +107,9 @@ func loadObjective(ctx context.Context, env *TrafficEnv, in objectiveInputs) (ob
 		return objectiveOutputs{}, err
 	}
 	if attained.Due == 0 {
+		judged := time.Duration(max(objective.End-objective.Start, 0)).Round(time.Millisecond)
 		return objectiveOutputs{}, fmt.Errorf("no record of load %s was due in the %s that this step judges: "+
-			"let the load run for longer", l.ID(), time.Duration(max(objective.End-objective.Start, 0)).Round(time.Millisecond))
+			"let the load run for longer", l.ID(), judged)
 	}
 	env.Recorder.Objective(history.Objective{
 		Step: stepOf(ctx), Load: l.ID(), Bounds: objective.Bounds, Windows: attained.Windows,
@@ -232,11 +233,11 @@ func describeMiss(o *verdict.Objective, w history.ObjectiveWindow) string {
 		case bound == history.BoundShare:
 			return fmt.Sprintf("a share of %v below %v", *w.Share, limit)
 		case bound == history.BoundP99 && *w.P99MS > limit:
-			return fmt.Sprintf("a p99 of %s ms above %s", spec.Format(*w.P99MS), spec.Format(limit))
+			return fmt.Sprintf("a p99 of %s ms above %s", spec.Format(tenth(*w.P99MS)), spec.Format(limit))
 		case bound == history.BoundP99:
 			return "no acknowledgement for the p99"
 		case w.LagMS != nil && *w.LagMS > limit:
-			return fmt.Sprintf("a lag of %s ms above %s", spec.Format(*w.LagMS), spec.Format(limit))
+			return fmt.Sprintf("a lag of %s ms above %s", spec.Format(tenth(*w.LagMS)), spec.Format(limit))
 		}
 		return "no delivery to measure the lag by"
 	}), " and ")

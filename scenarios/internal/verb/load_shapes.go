@@ -1,6 +1,7 @@
 package verb
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"math"
@@ -59,7 +60,7 @@ func loadShapes(env *TrafficEnv, in loadStartInputs) ([]load.Shape, error) {
 			shape.Sizes = []int{int(own.Size)}
 		}
 		if own.Weight != nil && shape.Rate**own.Weight > topicRateMax {
-			return nil, fmt.Errorf("per_topic: got %s records/s for %s, expected at most %d: lower its weight or the rate",
+			return nil, fmt.Errorf("per_topic: got %s records/s for %s, expected at most %d: lower its weight",
 				spec.Format(shape.Rate**own.Weight), name, topicRateMax)
 		}
 		stored += own.StoredBytes
@@ -69,7 +70,7 @@ func loadShapes(env *TrafficEnv, in loadStartInputs) ([]load.Shape, error) {
 			stored, storedBytesMax)
 	}
 	if !slices.ContainsFunc(shapes, func(s load.Shape) bool { return s.Weight == nil || *s.Weight > 0 }) {
-		return nil, fmt.Errorf("per_topic: all %d topics have the weight 0, so nothing would be sent: raise one", len(shapes))
+		return nil, errors.New("per_topic: every topic has the weight 0, so nothing would be sent: raise one")
 	}
 	return shapes, nil
 }
@@ -88,9 +89,8 @@ func placeOfTopic(name string, topics []string) (int, error) {
 	return at, nil
 }
 
-// wholeRate is a load's present rate as its verbs report it: rounded up, unless it is above a whole number only by the
-// error of a sum.
-func wholeRate(l *load.Load) int64 { return int64(math.Ceil(l.Rate() * (1 - 1e-12))) }
+// wholeRate is a load's present rate as its verbs report it. Files use it as a count of records.
+func wholeRate(l *load.Load) int64 { return int64(math.Round(l.Rate())) }
 
 // checkPerTopic finds the keys of per_topic that are none of the load's topics, where the file tells what those are.
 func (o *order) checkPerTopic(step *spec.Step) {

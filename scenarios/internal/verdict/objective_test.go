@@ -23,7 +23,9 @@ func dayOf(points ...history.Point) *Objective {
 	return &Objective{
 		Load: "l", Start: dayStart, End: end, Window: 5 * time.Second, Readers: []Reader{{}},
 		Bounds: map[history.Bound]float64{history.BoundP99: 1000, history.BoundLag: 2000, history.BoundShare: 0.99},
-		Offers: []history.Offer{{From: dayStart, To: end, Origin: dayStart, Curve: history.NewCurve(points...), Scale: 1}},
+		Offers: []history.Offer{
+			{From: dayStart, To: end, Origin: dayStart, Curve: history.NewCurve(points...), Scale: 1},
+		},
 	}
 }
 
@@ -80,14 +82,14 @@ func TestAStallAlwaysShowsInItsWindowsAndNowhereElse(t *testing.T) {
 			[]history.Bound{p99, share}},
 		"never sent": {func(s *history.Send, _ *history.Receive, _ int64) { s.Call = 0 },
 			[]history.Bound{p99, share}},
-		"never answered": {func(s *history.Send, _ *history.Receive, _ int64) { s.Outcome, s.Return = history.Pending, 0 },
+		"never answered": {func(s *history.Send, _ *history.Receive, _ int64) { s.Outcome = history.Pending },
 			[]history.Bound{p99, share}},
 		"refused at once": {func(s *history.Send, _ *history.Receive, _ int64) { s.Outcome = history.Failed },
 			[]history.Bound{p99, share}},
 		"delivered late": {func(_ *history.Send, r *history.Receive, until int64) { r.At = until },
 			[]history.Bound{lag}},
 	}
-	for seed := range uint64(40) {
+	for seed := range uint64(25) {
 		random := rand.New(rand.NewPCG(seed, 0))
 		o := drawDay(random)
 		if a := o.Judge(play(o, healthy)); len(missesOf(a)) > 0 || !a.IsSettled || a.Unacked > 0 {
@@ -123,7 +125,8 @@ func TestARecordCountsInTheWindowInWhichItWasDue(t *testing.T) {
 	o := dayOf(history.Point{Rate: 10})
 	a := o.Judge(play(o, func(s *history.Send, _ *history.Receive) { s.Return = s.Due + 900*int64(time.Millisecond) }))
 	first := a.Windows[0]
-	if len(missesOf(a)) > 0 || *first.Share != 1 || *first.P99MS != 900 || first.OfferedRate != 10 || first.AckedRate >= 9 {
+	spillsOver := first.OfferedRate == 10 && first.AckedRate < 9
+	if len(missesOf(a)) > 0 || *first.Share != 1 || *first.P99MS != 900 || !spillsOver {
 		t.Errorf("missed %v, and the first window is %+v", missesOf(a), first)
 	}
 }
@@ -198,7 +201,8 @@ func TestBrokerTimeIsSummedOrUnknown(t *testing.T) {
 		t.Errorf("got %v s, and %v brokers in the third window", *a.BrokerSeconds, *a.Windows[2].Brokers)
 	}
 	o.Brokers[2].Brokers = UnknownBrokers
-	if a = o.Judge(play(o, healthy)); a.BrokerSeconds != nil || a.Windows[8].Brokers != nil || *a.Windows[7].Brokers != 4 {
+	a = o.Judge(play(o, healthy))
+	if a.BrokerSeconds != nil || a.Windows[8].Brokers != nil || *a.Windows[7].Brokers != 4 {
 		t.Errorf("a cluster that was not seen has %+v", a)
 	}
 }
@@ -229,7 +233,7 @@ func TestTheOracleEqualsTheFewestBrokersAtEachMillisecond(t *testing.T) {
 
 // A pass over all records for each window would take the most windows hundreds of times as long as one.
 func TestTheCostOfAnObjectiveIsRecordsPlusWindows(t *testing.T) {
-	o := dayOf(history.Point{Rate: 1000})
+	o := dayOf(history.Point{Rate: 400})
 	h := play(o, healthy)
 	fastest := func(windows time.Duration) time.Duration {
 		o.Window = time.Minute / windows

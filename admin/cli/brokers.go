@@ -5,6 +5,7 @@ import (
 	"io"
 
 	"github.com/spf13/cobra"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/ops"
@@ -25,7 +26,14 @@ func init() {
 		f.add("Admin Address", b.GetEndpoints().GetAdmin())
 		f.print(w)
 	})
-	printsPart(ops.Balance, (*adminv1.GetBalanceResponse).GetBalance, printBalance)
+	prints(ops.Balance, func(w io.Writer, r *adminv1.GetBalanceResponse) {
+		printBalance(w, r.GetBalance())
+		_, _ = fmt.Fprintf(w, "\n%s.\n", capital(ops.WantedOf(r.GetWanted()).String()))
+	})
+	renderingOf(ops.Balance.Entry).part = func(m proto.Message) proto.Message {
+		r := m.(*adminv1.GetBalanceResponse)
+		return balanceWithWanted{r.GetBalance(), r.GetWanted()}
+	}
 
 	adjusts(ops.Rebalance, func(_ *app, c *cobra.Command, in *ops.RebalanceInput) { explainFlag(c, &in.DryRun) })
 	printsWith(ops.Rebalance, func(w io.Writer, c *call, _ ops.RebalanceInput, r *adminv1.RebalanceResponse) {

@@ -43,15 +43,24 @@ type planned struct {
 func (a *app) capacityCommand() *cobra.Command {
 	o := capacityOptions{retention: 7 * 24 * time.Hour, replicas: 3, readers: 1}
 	c := &cobra.Command{
-		Use: "plan", Short: "How many brokers, disks and partitions a load needs, and what runs out first",
-		Long: `How many brokers, disks and partitions a load needs, and what runs out first.
+		Use: "plan", Short: "How many brokers the cluster needs now, or what a planned load would need",
+		Long: `How many brokers the cluster needs now, or what a planned load would need.
+
+Without --rate or --records, it shows the number of brokers that the controller wants,
+why, and which to add or remove. The lead time is how long one more broker would take to
+start and to get its share. While the number is unknown, the exit status is 6.
+
+With one of them, it says how many brokers, disks and partitions that load needs, and what
+runs out first. The other flags describe that load, and are refused without it.
 
 How much a record takes on disk is measured: the command reads some records of the topic
 that is most like the new load (--like), or of the largest one. Disks are as large as the
 smallest of this cluster unless --disk says otherwise. Nothing is changed.
 
 Disks are planned to be full to 80 %, networks to half: the rest is for reassignments.`,
-		Example: `  ister admin capacity plan --rate 20MB --retention 3d
+		Example: `  ister admin capacity plan
+  ister admin capacity plan -o json | jq .wanted.brokers
+  ister admin capacity plan --rate 20MB --retention 3d
   ister admin capacity plan --records 50000 --record-size 400B --growth 5 --like orders`,
 		Args: cobra.NoArgs,
 		RunE: a.run(func(c *call) error { return c.planCapacity(o) }),
@@ -76,6 +85,10 @@ Disks are planned to be full to 80 %, networks to half: the rest is for reassign
 }
 
 func (c *call) planCapacity(o capacityOptions) error {
+	// A flag that is given empty, as by a shell variable that is not set, still asks for a plan.
+	if flags := c.command.Flags(); !flags.Changed("rate") && !flags.Changed("records") {
+		return c.showWanted()
+	}
 	load, machine, err := c.loadOf(o)
 	if err != nil {
 		return err

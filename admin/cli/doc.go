@@ -60,6 +60,7 @@
 //	backup_store.go   the backup location that a command names
 //	brokers.go        brokers ...
 //	capacity.go       capacity plan
+//	wanted.go         the wanted number of brokers, in capacity plan and brokers balance
 //	topics.go         topics ..., namespaces ...
 //	topics_standby.go topics create --follow, standby and promote
 //	topics_change.go  topics set-replication, delete-records and recover

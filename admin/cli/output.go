@@ -33,9 +33,15 @@ const (
 
 // print writes a result: the message as JSON or YAML, or what forPeople writes.
 func (c *call) print(message proto.Message, forPeople func(w io.Writer)) error {
-	return c.printAs(forPeople, func() ([]byte, error) {
-		return protojson.MarshalOptions{UseProtoNames: true, EmitUnpopulated: true}.Marshal(message)
-	})
+	return c.printAs(forPeople, func() ([]byte, error) { return resultJSON(message) })
+}
+
+// resultJSON encodes a message as the admin API does, unless it has an encoding of its own.
+func resultJSON(message proto.Message) ([]byte, error) {
+	if own, hasOwn := message.(json.Marshaler); hasOwn {
+		return own.MarshalJSON()
+	}
+	return protojson.MarshalOptions{UseProtoNames: true, EmitUnpopulated: true}.Marshal(message)
 }
 
 // show calls a method of the admin API and prints its answer.

@@ -129,6 +129,9 @@ func (stubBrokers) GetBalance(context.Context, *adminv1.GetBalanceRequest) (*adm
 	return &adminv1.GetBalanceResponse{Balance: &adminv1.Balance{
 		CoefficientOfVariation: wrapperspb.Double(0.3535533905932738), BrokerCount: 2, Leaders: 12,
 		Brokers: []*adminv1.Load{{BrokerId: 1, Leaders: 8, Replicas: 12, Bytes: wrapperspb.Int64(1536)}, {BrokerId: 2, Leaders: 4, Replicas: 12}},
+	}, Wanted: &adminv1.BrokersWanted{
+		Brokers: 4, Present: 2, Reason: "LOAD", TargetLoadRatio: 0.6, LeadTimeMs: new(int64(42_000)),
+		Detail: "the busiest of 4 brokers has a load of 48 % (cpu), for a target of 60 %", AddRacks: []string{"a", "b"},
 	}}, nil
 }
 

@@ -52,7 +52,9 @@ consumers and followers. Both are smoothed, and unknown until they are measured.
 
 The coefficient of variation is the population standard deviation of the counts
 per active broker, divided by their mean: 0 is even. It has no value (null in
-JSON) while nothing is placed.`,
+JSON) while nothing is placed.
+
+The last line has the number of brokers that the controller wants, as capacity plan does.`,
 	},
 	Send: func(ctx context.Context, c Cluster, in BalanceInput) (*adminv1.GetBalanceResponse, error) {
 		return c.Brokers.GetBalance(ctx, &adminv1.GetBalanceRequest{Check: in.WithFindings})
@@ -62,6 +64,9 @@ JSON) while nothing is placed.`,
 		words := fmt.Sprintf("Coefficient of variation of leaders: %s; leaders %v", Variation(r.GetBalance()), leaders)
 		for _, clause := range ClientLoadSummary(r.GetBalance().GetBrokers()) {
 			words += "; " + clause
+		}
+		if wanted := r.GetWanted(); wanted != nil { // Apache Kafka never has one.
+			words += "; " + WantedOf(wanted).String()
 		}
 		if found := r.GetFindings(); len(found) > 0 {
 			words += "; " + abridged(found[0])

@@ -20,6 +20,7 @@
 //	results.go     whether a new broker has its share
 //	findings.go    findings in sentences and in refusals
 //	loads.go       what each broker carries before and after a change
+//	wanted.go      the number of brokers that the controller wants, in words
 //	verify.go      the result of a comparison of replicas
 //
 // An operation is in a file that is named for its command, and needs no entry here: brokers*.go, cluster_*.go,

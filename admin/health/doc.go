@@ -25,6 +25,7 @@
 //	judge_listeners.go advertised addresses that are not reached
 //	judge_disk.go     disks that are full or nearly so, and open files
 //	judge_load.go     why brokers are busy or full, and the advice that follows
+//	judge_wanted.go   the number of brokers that the controller wants
 //	judge_lost.go     where the replicas of a broker that was given up can go
 //	judge_pace.go     a broker that is much slower than the others
 //	judge_syncs.go    a disk that stalls now and then

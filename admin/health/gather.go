@@ -34,6 +34,8 @@ type Facts struct {
 	RackSpread *adminv1.RackSpread
 	// Load is read with Balance too, and says why brokers are busy or full.
 	Load []*adminv1.Finding
+	// Wanted is read with Balance too. It is nil also while the controller has not decided.
+	Wanted *adminv1.BrokersWanted
 	// Access has the ACLs and quotas that never match. It is empty for a caller who may not list them.
 	Access []*adminv1.Finding
 	// Unread says why, by the question: members, brokers, topics, balance,
@@ -144,6 +146,7 @@ func (f *Facts) ask(ctx context.Context, admin *client.Client) {
 		b, err := admin.Brokers.GetBalance(ctx, &adminv1.GetBalanceRequest{Check: true})
 		f.Balance, f.RackSpread = b.GetBalance(), b.GetRackSpread()
 		f.Load = b.GetFindings()
+		f.Wanted = b.GetWanted()
 		return err
 	})
 	ask("operations", func() (err error) {

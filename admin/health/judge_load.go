@@ -14,7 +14,8 @@ import (
 
 // hasLoad reports whether the controller is of a release that measures load.
 func (j *judge) hasLoad() bool {
-	return len(j.facts.Load) > 0 || slices.ContainsFunc(j.facts.Balance.GetBrokers(), func(l *adminv1.Load) bool {
+	isJudged := len(j.facts.Load) > 0 || j.facts.Wanted != nil
+	return isJudged || slices.ContainsFunc(j.facts.Balance.GetBrokers(), func(l *adminv1.Load) bool {
 		return l.GetInBytesPerSecond() != nil || l.GetDiskTotalBytes() != nil
 	})
 }
@@ -48,7 +49,7 @@ func (j *judge) load() string {
 			j.report.Findings[i].setAdvice(againstSaturation)
 		}
 	}
-	clauses := ops.ClientLoadSummary(j.facts.Balance.GetBrokers())
+	clauses := append(ops.ClientLoadSummary(j.facts.Balance.GetBrokers()), j.wanted())
 	return strings.Join(append([]string{j.trafficRange()}, clauses...), "; ")
 }
 

@@ -30,7 +30,8 @@ func TestTheCauseOfTheLoadCorrectsTheAdviceForItsSymptom(t *testing.T) {
 			remedies = append(remedies, f.Remedy)
 		}
 		got := strings.Join(remedies, " | ")
-		if got != one.want || statusOf(j.report.Findings) != Healthy || says != "the traffic is not known" {
+		const unknown = "the traffic is not known; the number of brokers wanted is unknown"
+		if got != one.want || statusOf(j.report.Findings) != Healthy || says != unknown {
 			t.Errorf("%+v: got %q, and the check says %q", one, got, says)
 		}
 	}

@@ -94,6 +94,7 @@ type Report struct {
 
 	Brokers         *int     `json:"brokers"`
 	BrokersAlive    *int     `json:"brokers_alive"` // not fenced
+	BrokersWanted   *int     `json:"brokers_wanted"`
 	Voters          *int     `json:"voters"`
 	VotersAlive     *int     `json:"voters_alive"`
 	Topics          *int     `json:"topics"`

@@ -70,7 +70,7 @@ func TestUnknownIsNull(t *testing.T) {
 	if err := json.Unmarshal(raw, &s); err != nil {
 		t.Fatal(err)
 	}
-	for _, key := range []string{"brokers", "members", "balance", "operations"} {
+	for _, key := range []string{"brokers", "members", "balance", "wanted", "operations"} {
 		if value, ok := s[key]; !ok || value != nil {
 			t.Errorf("%s is %v, expected null", key, value)
 		}

@@ -187,13 +187,13 @@ func TestADrainShowsItsPresentProgress(t *testing.T) {
 }
 
 // behindProxy puts a proxy before the console. It gives the responses to a path to change, which may fail them.
-func (p *person) behindProxy(path string, change func(*http.Response) error) {
+func (p *person) behindProxy(method, path string, change func(*http.Response) error) {
 	broker, err := url.Parse(strings.TrimSuffix(p.ui, "/ui/"))
 	check(p.t, err)
 	proxy := httputil.NewSingleHostReverseProxy(broker)
 	proxy.ErrorHandler = func(http.ResponseWriter, *http.Request, error) { panic(http.ErrAbortHandler) }
 	proxy.ModifyResponse = func(r *http.Response) error {
-		if r.Request.Method == http.MethodPost && strings.HasSuffix(r.Request.URL.Path, path) {
+		if r.Request.Method == method && strings.HasSuffix(r.Request.URL.Path, path) {
 			return change(r)
 		}
 		return nil
@@ -218,7 +218,7 @@ func TestALostResponseIsAnUnknownOutcome(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			p, _ := openOrders(t)
-			p.behindProxy("/ui/records", lose)
+			p.behindProxy(http.MethodPost, "/ui/records", lose)
 			p.expect(`/ui/records: `)
 			p.goTo("#/topics/orders")
 			p.click("Produce a record")
@@ -237,7 +237,7 @@ func TestALostResponseIsAnUnknownOutcome(t *testing.T) {
 
 func TestARebalanceThatLeavesPartitionsOutIsNoSuccess(t *testing.T) {
 	p, _, _ := openConsole(t)
-	p.behindProxy("/Rebalance", func(r *http.Response) error {
+	p.behindProxy(http.MethodPost, "/Rebalance", func(r *http.Response) error {
 		skipped := map[string]string{"code": "NOT_IN_SYNC", "object": "orders", "message": "a replica is down"}
 		body, err := json.Marshal(map[string]any{"plan": map[string]any{"moves": []any{}, "findings": []any{skipped}}})
 		r.Body = io.NopCloser(bytes.NewReader(body))

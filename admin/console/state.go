@@ -17,6 +17,7 @@ import (
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/client"
 	"github.com/ister-mq/ister/admin/health"
+	"github.com/ister-mq/ister/admin/ops"
 )
 
 const (
@@ -42,6 +43,7 @@ type state struct {
 	Brokers    []json.RawMessage `json:"brokers"`
 	Members    []json.RawMessage `json:"members"`
 	Balance    json.RawMessage   `json:"balance"`
+	Wanted     *ops.Wanted       `json:"wanted"`
 	Operations []json.RawMessage `json:"operations"`
 	Nodes      []node            `json:"nodes"`
 	Access     json.RawMessage   `json:"access"` // who looks, and what he may
@@ -189,6 +191,7 @@ func stateOf(f health.Facts, self string) state {
 	}
 	if f.Balance != nil {
 		s.Balance = encode(f.Balance)
+		s.Wanted = new(ops.WantedOf(f.Wanted))
 	}
 	if f.Operations != nil {
 		newest := f.Operations.GetOperations()

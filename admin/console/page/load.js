@@ -12,14 +12,24 @@ export const rateScale = (most) => 2 ** Math.ceil(Math.log2(Math.max(most, 2048)
 
 // present is the view of a state. The cluster tells the load of active brokers only, so the others have their disk and,
 // in place of the other figures, their state.
-export function present({ balance, brokers, nodes }) {
+export function present({ balance, brokers, nodes, wanted }) {
   if (!balance || !brokers) return null;
   const inactive = (b) => {
     const node = nodes.find((n) => n.id === b.broker_id);
     const disk = isKnown(node?.disk_size) && { disk_total_bytes: node.disk_size, disk_used_bytes: node.disk_size - node.disk_free };
     return { broker_id: b.broker_id, state: word(b.state), ...disk };
   };
-  return view(brokers.map((b) => balance.brokers.find((load) => load.broker_id === b.broker_id) || inactive(b)));
+  const loads = brokers.map((b) => balance.brokers.find((load) => load.broker_id === b.broker_id) || inactive(b));
+  return [wantedCard(wanted), view(loads)];
+}
+
+const sentence = (clause) => clause.replace(/^./, (c) => c.toUpperCase()) + ".";
+
+// wantedCard has the number of brokers that the controller wants. The words are those of the CLI.
+function wantedCard({ count, why, change, lead_time: leadTime }) {
+  return element("section", { class: "card", id: "wanted" },
+    element("p", null, element("strong", null, sentence(count)), change && " " + sentence(change)),
+    element("p", { class: "dim" }, sentence(why), ` Lead time of a new broker: ${leadTime}.`));
 }
 
 // unknownLoads says why client loads are unknown, each reason once.

@@ -17,8 +17,9 @@ func brokerTools() []tool {
 		},
 		{
 			op: ops.Balance.Entry, title: "Balance of the brokers", toolset: toolsetBrokers, list: "balance.brokers",
-			doc:  "Each broker's leaders, replicas, traffic, disk use and load (null: unknown), and why any is busy or full.",
-			next: then("brokers_rebalance", "shows the plan that would even it out"),
+			doc: "Each broker's leaders, replicas, traffic, disk use and load (null: unknown), why any is busy or full, " +
+				"and how many brokers are wanted: whether to scale up or down.",
+			next: nextOfBalance,
 			read: func(_ input, into any) error {
 				into.(*ops.BalanceInput).WithFindings = true
 				return nil

@@ -25,6 +25,7 @@ const (
 
 // searchWords are words that operators use for a tool and that its description lacks. They count as its name does.
 var searchWords = map[string]string{
+	"brokers_unload":        "drain",
 	"topics_describe":       "hot skew uneven",
 	"topics_delete_records": "purge truncate",
 	"groups_reset_offsets":  "replay rewind reprocess seek",
@@ -60,8 +61,8 @@ func catalogTools(f Filter) []tool {
 	}
 	return []tool{{
 		name: findName, title: "Find more tools", toolset: toolsetScenario, risk: ReadOnly, list: "tools",
-		doc: "Find the tools that are not listed, with their arguments: for brokers, topics, groups, schemas, " +
-			"upgrades, logs, and each step of a scenario.",
+		doc: "Find unlisted tools, with their arguments: for brokers, topics, groups, schemas, " +
+			"upgrades, logs, and scenario steps.",
 		arguments: []argument{{
 			name: "about", kind: kindString, doc: "a task in words, or a tool, toolset or scenario; left out: all names",
 		}},
@@ -207,6 +208,7 @@ func (s *Server) toolsAbout(about string) []*tool {
 	scores := s.scoresOf(candidates, about)
 	found := slices.DeleteFunc(candidates, func(t *tool) bool { return scores[t] == 0 })
 	slices.SortStableFunc(found, func(a, b *tool) int { return cmp.Compare(scores[b], scores[a]) })
+	found = s.withBalance(found, about)
 	return found[:min(len(found), foundMax)]
 }
 

@@ -42,7 +42,7 @@ func diagnoseTools() []tool {
 	return []tool{
 		{
 			name: "diagnose_health", title: "Judge the cluster's health", toolset: toolsetDiagnose, risk: ReadOnly, list: "findings",
-			doc:       "Judge the cluster, with advice for each finding: next has the calls, person what only a person can do. What cannot be read is unknown, never healthy.",
+			doc:       "Judge the cluster, with advice: next has the calls, person what only a person can do. What cannot be read is unknown, never healthy.",
 			arguments: []argument{{name: "max_wait_s", kind: kindInteger, doc: "seconds to wait until it is healthy and nothing moves", max: waitMax, fallback: int64(0)}},
 			result:    typeSchema[diagnosed](), run: diagnoseHealth,
 		},
@@ -190,8 +190,19 @@ func (s *Server) diagnosis(facts health.Facts, report health.Report) *answer {
 		}
 		out.Findings = append(out.Findings, one)
 	}
+	isWanting := func(f health.Finding) bool { return f.Code == "BROKERS_WANTED" }
+	if slices.ContainsFunc(report.Findings, isWanting) {
+		a.next = append(a.next, stepsToWanted(facts.Wanted)...)
+	}
 	for _, op := range facts.Operations.GetOperations() {
 		a.next = append(a.next, nextOfOperation(op)...)
+	}
+	isToldFirst := len(report.Findings) > 0 && isWanting(report.Findings[0])
+	if facts.Wanted.GetBrokers() != facts.Wanted.GetPresent() && !isToldFirst {
+		a.summary += "; " + ops.WantedOf(facts.Wanted).Count
+	}
+	if len(facts.Wanted.GetRemoveBrokerIds()) > 0 { // That is no finding, so the result has no more on it.
+		a.next = append(a.next, step{ops.Balance.Tool, map[string]any{}, "says which brokers can go, and why"})
 	}
 	if len(out.Findings) > 0 {
 		a.summary += "; first: " + abridgeTo(out.Findings[0].Message, 200)

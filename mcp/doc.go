@@ -36,6 +36,7 @@
 //	listing.go        the fixed list; what each revision's clients see and are sent to
 //	catalog.go        tools_find and tools_call
 //	catalog_commands.go  the commands for tasks that have no tool
+//	catalog_load.go   questions about load and size
 //	annotations.go    the worst that a tool can do on this server
 //	task.go           calls as tasks
 //	task_status.go    the states of a task that the library lacks
@@ -70,6 +71,7 @@
 //	cluster.go        cluster and operations tools
 //	adding.go         cluster_add_node
 //	brokers.go        broker tools
+//	wanted.go         the calls that lead to the wanted number of brokers
 //	topics.go         topic and namespace tools
 //	groups.go         consumer group tools
 //	schemas.go        the schema registry

@@ -36,6 +36,8 @@ type stub struct {
 	url      string
 	isQuick  bool // operations and departures end at once; set before the first call
 	isFull   bool // the disk of node 4 takes no replicas; set before the first call
+
+	wanted *adminv1.BrokersWanted // set before the first call
 }
 
 func newStub(t *testing.T) *stub {
@@ -174,7 +176,10 @@ func (s *stub) ListBrokers(context.Context, *adminv1.ListBrokersRequest) (*admin
 }
 
 func (s *stub) GetBalance(context.Context, *adminv1.GetBalanceRequest) (*adminv1.GetBalanceResponse, error) {
-	return &adminv1.GetBalanceResponse{Balance: &adminv1.Balance{CoefficientOfVariation: wrapperspb.Double(0.1), BrokerCount: 3, Brokers: []*adminv1.Load{{BrokerId: 1, Leaders: 1}}}}, nil
+	balance := &adminv1.Balance{
+		CoefficientOfVariation: wrapperspb.Double(0.1), BrokerCount: 3, Brokers: []*adminv1.Load{{BrokerId: 1, Leaders: 1}},
+	}
+	return &adminv1.GetBalanceResponse{Balance: balance, Wanted: s.wanted}, nil
 }
 
 func (s *stub) GetDrainCertificate(_ context.Context, r *adminv1.GetDrainCertificateRequest) (*adminv1.GetDrainCertificateResponse, error) {

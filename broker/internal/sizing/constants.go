@@ -41,6 +41,8 @@ const (
 	// An overload counts once it has lasted one part in overloadPart of the lead time, within these bounds. The more a
 	// join costs, the longer a burst may be that does not begin one.
 	overloadPart, overloadMin, overloadMax = 4, 4 * time.Second, 75 * time.Second
+	// It counts after overloadMin if the brokers carry stepTimes as much as before it. Few bursts do that.
+	stepTimes = 1.5
 	// The level is the median of levelBlocks means. Together they span one part in calmPart of the hold time, up to
 	// calmWindowMax. Noise that moves the number up would keep it there for a hold time.
 	levelBlocks, calmPart, calmWindowMax = 5, 3, 10 * time.Minute
@@ -56,6 +58,10 @@ const (
 	startGuess, startMax = 15 * time.Second, 10 * time.Minute
 	// holdBuckets is the number of parts of the hold time. A peak is held for up to one part longer.
 	holdBuckets = 16
+	// crestKept is how far back a new controller looks for the crest of the present wave.
+	crestKept = 6 * time.Hour
+	// slotNoise is the part by which slots of the same load differ. So much of yesterday's rise does not count.
+	slotNoise = 0.06
 	// slotLength is the resolution of the day's memory.
 	slotLength = 5 * time.Minute
 	day        = 24 * time.Hour

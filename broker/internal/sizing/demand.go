@@ -119,8 +119,8 @@ func median(all []Demand) Demand { return ranked(all, len(all)/2) }
 
 // usage is what a Reading says of the load.
 type usage struct {
-	brokers int // that are not fenced
-	demand  Demand
+	loaded int // brokers that have a usual share of the traffic
+	demand Demand
 	// busiest is the highest part of the demand that one broker carries.
 	busiest Demand
 	// cost is a typical broker's use for each byte a second. It is 0 for a link whose capacity is unknown.
@@ -135,7 +135,6 @@ type usage struct {
 // measure takes the median of the brokers' costs. The planner takes all brokers to be alike, so one with a slow disk
 // would get its share of any larger cluster too.
 func measure(brokers []Broker) (u usage) {
-	u.brokers = len(brokers)
 	var all, most Demand
 	for _, b := range brokers {
 		all = all.plus(b.bytes())
@@ -148,6 +147,9 @@ func measure(brokers []Broker) (u usage) {
 	for _, b := range brokers {
 		// What a nearly idle broker uses is mostly its own upkeep.
 		hasShare := 2*b.bytes()[cpu]*float64(len(brokers)) >= all[cpu]
+		if hasShare {
+			u.loaded++
+		}
 		if hasShare && b.Figure.IsKnown() {
 			costs = append(costs, b.cost())
 		}

@@ -100,8 +100,7 @@ func (f *forecasts) of(size int) forecast {
 	if known, isKnown := f.bySize[size]; isKnown {
 		return known
 	}
-	w, leaving := f.resized(size)
-	plan, err := loadcheck.Forecast(w, nil, leaving...)
+	plan, err := f.plan(size)
 	all, most := sumAndMost(plan.After.Nodes)
 	out := forecast{busiest: most.partOf(all)}
 	var held int64
@@ -117,6 +116,16 @@ func (f *forecasts) of(size int) forecast {
 	out.copied = float64(plan.BytesMoved) / float64(max(1, held))
 	f.bySize[size] = out
 	return out
+}
+
+// plan is what the controller would do for a size. At the present one that is nothing, unless it balances by itself.
+func (f *forecasts) plan(size int) (placement.Plan, error) {
+	m := f.members
+	if size == len(m.image.Nodes) && !m.isChanging && m.image.Balancing.Mode != metadata.BalancingOn {
+		return placement.Plan{After: placement.MeasureWorld(f.world)}, nil
+	}
+	w, leaving := f.resized(size)
+	return loadcheck.Forecast(w, nil, leaving...)
 }
 
 // resized returns the world with the new brokers that a size needs, and the brokers that leave. One that is leaving

@@ -9,6 +9,8 @@ import (
 type history struct {
 	began   time.Time
 	samples []sample // oldest first
+	// trendFrom is the time before which no trend is taken.
+	trendFrom time.Time
 }
 
 type sample struct {
@@ -71,7 +73,7 @@ func (h *history) level(window time.Duration, now time.Time) (level Demand, isKn
 func (h *history) trend(window time.Duration, now time.Time) Demand {
 	var blocks [trendBlocks]Demand
 	span := max(window/trendBlocks, trendBlockMin)
-	if !h.means(blocks[:], span, now) {
+	if now.Sub(h.trendFrom) < trendBlocks*span || !h.means(blocks[:], span, now) {
 		return Demand{}
 	}
 	var rises [trendBlocks - 1]Demand

@@ -90,13 +90,17 @@ func (m *Memory) rise(span time.Duration, now time.Time) Demand {
 	if !isKnown {
 		return Demand{}
 	}
-	highest := before
+	return m.highest(first, last).minus(before.scaled(1 + slotNoise)).atLeast(Demand{})
+}
+
+// highest is the highest demand of the slots from first to last.
+func (m *Memory) highest(first, last int64) (peak Demand) {
 	for number := first; number <= last; number++ {
 		if demand, isKnown := m.slot(number); isKnown {
-			highest = highest.atLeast(demand)
+			peak = peak.atLeast(demand)
 		}
 	}
-	return highest.minus(before)
+	return peak
 }
 
 func (m *Memory) startTime() time.Duration { return cmp.Or(m.start.Took, startGuess) }

@@ -5,39 +5,51 @@ import "time"
 // overload follows a time in which the brokers are busy or saturated. Readings then err in both directions: a saturated
 // cluster carries less than is offered, and one that has just been relieved gets the producers' backlog on top.
 type overload struct {
-	began   time.Time // zero: there is none
-	members int       // at that time
-	peak    Demand
+	began time.Time // zero: there is none
+	// members, level and wasChanging are as they were then.
+	members     int
+	level       Demand
+	wasChanging bool
+
+	// peak is the highest demand that has counted.
+	peak Demand
 	// backlogUntil is when producers have had a lead time to catch up, on the brokers that came to relieve them.
 	backlogUntil time.Time
 }
 
-// correct returns the demand that a usage stands for, and whether that counts at once.
-func (o *overload) correct(u usage, m *members, target float64, lead time.Duration, now time.Time) (Demand, bool) {
-	demand := u.demand
-	busiest := demand.times(u.busiest).highest()
-	// Moves take a part of the links, so beside them throttling does not show how much clients lack.
-	isFull := busiest >= min(saturatedFrom, target) && demand.highest() >= evenFrom*busiest*float64(u.brokers)
-	isSaturated := u.isThrottled && isFull && !m.isChanging
-	if isSaturated {
-		demand = demand.scaled(max(1, 1/busiest))
-	}
-	isBusy := demand.highest() >= busyTimes*target*float64(u.brokers)
-
-	isRelieved := !o.began.IsZero() && len(m.staying) > o.members
+// correct returns the demand that a usage stands for, and whether that counts at once. Level is that before it.
+func (o *overload) correct(r *round, u usage, level Demand) (_ Demand, isUrgent bool) {
+	m, target := r.members, r.policy.Target
+	isRelieved := o.peak != Demand{} && len(m.staying) > o.members
 	if isRelieved && (m.isChanging || o.backlogUntil.IsZero()) {
-		o.backlogUntil = now.Add(lead)
+		o.backlogUntil = r.Now.Add(r.lead)
 	}
-	if isRelieved && now.Before(o.backlogUntil) {
-		return demand.atMost(o.peak), false
+	if isRelieved && r.Now.Before(o.backlogUntil) {
+		return o.peak, true
 	}
-	if !isSaturated && !isBusy {
+
+	mean := u.demand.highest() / float64(u.loaded)
+	busiest := u.demand.times(u.busiest).highest()
+	isFull := u.isThrottled && busiest >= min(saturatedFrom, target) && mean >= evenFrom*busiest
+	if isBusy := mean >= busyTimes*target; !isFull && !isBusy {
 		*o = overload{}
-		return demand, false
+		return u.demand, false
 	}
-	if o.began.IsZero() || isRelieved {
-		*o = overload{began: now, members: len(m.staying)}
+	if o.began.IsZero() || isRelieved || o.wasChanging && !m.isChanging {
+		*o = overload{began: r.Now, members: len(m.staying), level: level, wasChanging: m.isChanging}
+	}
+	patience := min(max(r.lead/overloadPart, overloadMin), overloadMax)
+	if u.demand.highest() >= stepTimes*o.level.highest() {
+		patience = overloadMin
+	}
+	if r.Now.Sub(o.began) < patience {
+		return u.demand, false
+	}
+	demand := u.demand
+	// Moves take a part of the links, so throttling that began beside them does not show how much clients lack.
+	if isFull && !o.wasChanging {
+		demand = demand.scaled(max(1, 1/mean))
 	}
 	o.peak = o.peak.atLeast(demand)
-	return demand, now.Sub(o.began) >= min(max(lead/overloadPart, overloadMin), overloadMax)
+	return o.peak, true
 }

@@ -24,7 +24,8 @@ type Sizer struct {
 	policy Policy
 	// needed is the number that the load has asked for. The wish is higher while brokers that somebody added are held.
 	needed int
-	// crest is the highest calm level of demand since needed last rose. It is infinite before the first rise.
+	// crest is the highest calm level of demand since needed last rose. A new controller takes it from the
+	// memory. Without one, it is infinite until the first rise.
 	crest float64
 	// asked is when needed rose above the members, until those brokers are active.
 	asked time.Time
@@ -32,6 +33,7 @@ type Sizer struct {
 	previous  time.Time // of the latest reading
 	members   *members
 	history   history
+	calmLevel Demand // the latest
 	overload  overload
 	workCost  workCost
 	hold      hold
@@ -164,16 +166,21 @@ func (r *round) expect(memory *Memory) {
 	}
 	lead := min(r.lead, leadMax)
 	steadied := r.workCost.steadied(r.usage, r.members, r.policy.Target, r.Now)
-	demand, isUrgent := r.overload.correct(steadied, r.members, r.policy.Target, lead, r.Now)
+	demand, isUrgent := r.overload.correct(r, steadied, r.calmLevel)
 	if latest, isKnown := memory.latest(r.Now); isKnown && r.history.samples == nil {
 		r.history.seed(latest, r.Now)
+		r.crest = memory.highest(slotAt(r.Now.Add(-crestKept)), slotAt(r.Now)).highest()
 	}
 	r.history.add(demand, r.Now)
+	if isUrgent { // Each broker that comes reveals more of one step, which would look like a ramp.
+		r.history.trendFrom = r.Now
+	}
 
 	window := min(r.policy.Hold/calmPart, calmWindowMax)
 	calm, isKnown := r.history.outlook(window, max(lead, 2*window), lead, r.Now)
 	if isKnown {
 		memory.note(Slot{slotAt(r.Now.Add(-window / 2)), calm.level})
+		r.calmLevel = calm.level
 		r.crest = max(r.crest, calm.level.highest())
 		r.outlook = calm
 		r.ahead = calm.ahead.atLeast(calm.level.plus(memory.rise(lead, r.Now)))

@@ -23,7 +23,7 @@ func (w *workCost) steadied(u usage, m *members, target float64, now time.Time) 
 		w.latest = u.cost.atMost(usual)
 	}
 	haveCome := w.ceiling != Demand{} && len(m.staying) > w.members
-	hasHelped := max(u.demand[cpu], u.demand[diskTime]) < target*float64(u.brokers)
+	hasHelped := max(u.demand[cpu], u.demand[diskTime]) < target*float64(u.loaded)
 	switch {
 	case haveCome && hasHelped && !m.isChanging:
 		w.ceiling = Demand{}

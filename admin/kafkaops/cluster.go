@@ -59,6 +59,11 @@ func Open(commandConfig string, brokers []string) (_ *Cluster, err error) {
 	} else if len(login.Brokers) == 0 {
 		return nil, ErrNoAddress
 	}
+	return OpenAs(login)
+}
+
+// OpenAs is Open for a login that has been put together already.
+func OpenAs(login kafkalogin.Login) (*Cluster, error) {
 	transport, err := newClients(login)
 	if err != nil {
 		return nil, err

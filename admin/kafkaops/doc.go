@@ -48,6 +48,9 @@
 //	status.go        Status, and a new rate for the call that runs
 //	call.go          the flags of a call, for whoever repeats it
 //	outcome.go       how a call has ended, for the process that started it
+//	survey.go        Survey: the size and the traffic of any cluster, for a scenario like it
+//	survey_logs.go   how its logs grow during a sample
+//	survey_groups.go its consumer groups
 //	causes.go        errors, and the advice for each
 //	wire*.go         the requests over franz-go
 package kafkaops

@@ -19,7 +19,8 @@ import (
 )
 
 const (
-	aclDescribe = "Describe on Cluster"
+	aclDescribe       = "Describe on Cluster"
+	aclDescribeTopics = "Describe on Topic:*"
 	// cordonVersion is the first version of DescribeLogDirs that tells of cordons.
 	cordonVersion = 5
 	// fencedVersion is the first version of DescribeCluster that lists the brokers that are down.
@@ -82,12 +83,16 @@ func (w *wire) lookAtMoves(ctx context.Context, moves []Move, more []string) (*V
 	return v, nil
 }
 
-func (w *wire) readMetadata(ctx context.Context, topics []string) (*View, error) {
-	v := &View{
+func newView() *View {
+	return &View{
 		Moving: map[partitionID][]int32{}, TopicIDs: map[string]string{}, Dirs: map[int32][]LogDir{},
 		stored: map[int32]map[partitionID]int64{}, canCordon: map[int32]bool{}, silent: map[int32]error{},
 		deniedTopics: map[string]bool{}, unreadable: map[string]bool{},
 	}
+}
+
+func (w *wire) readMetadata(ctx context.Context, topics []string) (*View, error) {
+	v := newView()
 	if err := w.readBrokers(ctx, v, topics); err != nil {
 		return nil, err
 	}
@@ -138,19 +143,24 @@ func (w *wire) readBrokers(ctx context.Context, v *View, topics []string) error 
 	v.denied = missing(allowed, "Cluster",
 		kmsg.ACLOperationAlter, kmsg.ACLOperationDescribeConfigs, kmsg.ACLOperationAlterConfigs)
 	toRead := missing(allowed, "Cluster", kmsg.ACLOperationDescribe)
-	// Metadata leaves out the topics that the user may not describe, without a word. Of a name that nobody has used it
-	// says whether it is unknown or denied.
-	probe, err := w.metadata(ctx, w, []string{rand.Text()})
+	mayHide, err := w.mayHideTopics(ctx)
 	if err != nil {
 		return err
 	}
-	if slices.ContainsFunc(probe.Topics, isDenied) {
-		toRead = append(toRead, "Describe on Topic:*")
+	if mayHide {
+		toRead = append(toRead, aclDescribeTopics)
 	}
 	if len(toRead) > 0 {
 		return lacks(append(toRead, v.denied...)...)
 	}
 	return nil
+}
+
+// mayHideTopics reports whether the user lacks Describe on some names. Metadata leaves such topics out without a word.
+// Of a name that nobody has used it says whether it is unknown or denied.
+func (w *wire) mayHideTopics(ctx context.Context) (bool, error) {
+	probe, err := w.metadata(ctx, w, []string{rand.Text()})
+	return err == nil && slices.ContainsFunc(probe.Topics, isDenied), err
 }
 
 func isDenied(t kmsg.MetadataResponseTopic) bool {

@@ -32,7 +32,7 @@ type Survey struct {
 	Unknown []string
 }
 
-// SurveyedTopic is a topic of a survey. Where only some of its partitions were measured, the others count as their mean.
+// SurveyedTopic is a topic of a survey. A partition that was not measured counts as the mean of the others.
 type SurveyedTopic struct {
 	Name                          string
 	Partitions, ReplicationFactor int

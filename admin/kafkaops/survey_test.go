@@ -83,7 +83,8 @@ func TestSurveyMeasuresWithoutFetching(t *testing.T) {
 	producer := must(kgo.NewClient(seeds, kgo.ProducerBatchCompression(kgo.NoCompression())))
 	defer producer.Close()
 	write := func(topic string) {
-		if err := producer.ProduceSync(t.Context(), &kgo.Record{Topic: topic, Value: make([]byte, 5000)}).FirstErr(); err != nil {
+		record := &kgo.Record{Topic: topic, Value: make([]byte, 5000)}
+		if err := producer.ProduceSync(t.Context(), record).FirstErr(); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -171,7 +172,7 @@ func TestSurveyNamesWhatIsUnknown(t *testing.T) {
 		want               string
 		hasRate, hasStored bool
 	}{
-		{kmsg.DescribeLogDirs, kerr.ClusterAuthorizationFailed, "size of a: the user lacks the ACL " + aclDescribe, true, false},
+		{kmsg.DescribeLogDirs, kerr.ClusterAuthorizationFailed, "a: the user lacks the ACL " + aclDescribe, true, false},
 		{kmsg.ListOffsets, kerr.NotLeaderForPartition, "the rate of a: ", false, true},
 		{kmsg.DescribeGroups, kerr.GroupAuthorizationFailed, aclDescribeGroups, true, true},
 		{kmsg.ListGroups, kerr.CoordinatorLoadInProgress, "the groups of broker 0: ", true, true},

@@ -72,6 +72,7 @@ var layers = [][]string{
 	{"admin/health", "admin/backup", "admin/capacity", "admin/operate"}, // operate is a program of its own, beside the brokers on Kubernetes
 	{"scenarios/internal/intercept", "scenarios/internal/driver", "admin/ports", "scenarios/internal/postgres"},
 	{"scenarios/internal/explore", "scenarios/internal/dependency", "scenarios/internal/spotcheck"},
+	{"scenarios/internal/shape"},
 	{"admin/cli", "admin/console", "scenarios/internal/app", "scenarios/internal/load", "scenarios/internal/report", "setups/fault", "setups/attach"},
 	{"setups/devcluster", "setups/container", "setups/netns", "setups/pods", "broker/internal/sim/realnode"}, // which asks for the cluster's health
 	{"broker/internal/sim/histories", "broker/internal/sim/uptime"},

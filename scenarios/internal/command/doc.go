@@ -39,5 +39,6 @@
 //	skills_try.go       skills try: what is typed by hand
 //	matrix.go           matrix
 //	new.go              new
+//	new_like.go         new --like
 //	reference_verbs.go  docs/reference/verbs.md
 package command

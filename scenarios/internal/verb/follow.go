@@ -108,8 +108,8 @@ func readSize(ctx context.Context, env *ClusterEnv) (sizeView, error) {
 type scaler interface {
 	// observe is given every view. It returns how many brokers the cluster is headed for. An error ends the step.
 	observe(ctx context.Context, view sizeView) (int, error)
-	// scale begins what brings the cluster to target brokers, and does not wait for it. It asks for another view at
-	// once if it has done only a first part.
+	// scale begins whatever brings the cluster to target brokers, and does not wait for it. It asks for another view
+	// at once if it has done only a first part.
 	scale(ctx context.Context, view sizeView, target int) (needsNewView bool, _ error)
 	// close waits for the scaler's goroutines. They end with the context that they were given.
 	close() error
@@ -198,9 +198,6 @@ func (f *follower) step(ctx context.Context, at time.Duration) (needsNewView boo
 	change := wantedChange{AtMS: at.Milliseconds(), Wanted: int64(wanted), Brokers: int64(target), Reason: reason}
 	if f.record.noteWanted(change, view.wanted.LeadTimeMs) {
 		f.env.Say(fmt.Sprintf("%d brokers are wanted (%s): from %d to %d", wanted, reason, headedFor, target))
-	}
-	if target == headedFor {
-		return false, nil
 	}
 	return f.scaler.scale(ctx, view, target)
 }

@@ -100,7 +100,7 @@ func (s *joinScaler) scale(ctx context.Context, view sizeView, target int) (need
 		return s.cancelDrains(ctx, draining[:min(len(draining), target-headedFor)]), nil
 	case target > headedFor:
 		s.start(ctx, missingRacks(view.wanted, headedFor, target))
-	case s.starting == 0: // Otherwise it waits, since the brokers that are too many may be those that are starting.
+	case target < headedFor && s.starting == 0: // Those that are too many may be the ones that are starting.
 		s.decommission(ctx, surplus(view.wanted, staying, target))
 	}
 	return false, nil

@@ -238,6 +238,30 @@ func TestFollowByHPAIgnoresTheControllersNumber(t *testing.T) {
 	}
 }
 
+// scaledPods records the numbers that are set.
+type scaledPods struct {
+	setups.Orchestrated
+	set []int
+}
+
+func (p *scaledPods) Scale(_ context.Context, n int) error {
+	p.set = append(p.set, n)
+	return nil
+}
+
+// The first number is set although it is that of the members: an earlier step may have asked for more pods.
+func TestFollowSetsEachNumberOfPodsOnce(t *testing.T) {
+	r := startFollowRig(t, threeToSix, fakecluster.Setup{})
+	pods := &scaledPods{}
+	r.scaler = &podScaler{env: r.env, pods: pods, replicas: 3}
+	for _, brokers := range []int32{3, 3, 7, 8, 4} {
+		r.want(brokers)
+	}
+	if out := r.end(); !slices.Equal(pods.set, []int{3, 6, 4}) || !strings.Contains(out.UnderWay, "from 3 to 4") {
+		t.Errorf("set %v, and %q is under way", pods.set, out.UnderWay)
+	}
+}
+
 // Whatever is wanted and whenever drains end, the cluster is headed for the number within the bounds, and no more
 // than max brokers run.
 func TestFollowKeepsTheNumberInDrawnDays(t *testing.T) {

@@ -318,15 +318,21 @@ func (c *cluster) endShares() {
 	}
 }
 
-// copy runs the moves in their order, at the bandwidth that the brokers at the narrower end spare.
+// copy runs the moves in their order, at the bandwidth that is spare on the brokers that join or leave, or on the
+// others.
 func (c *cluster) copy(span time.Duration) {
 	if len(c.moves) == 0 {
 		return
 	}
-	joining, leaving := len(c.with(metadata.GoalShare)), len(c.with(metadata.GoalLeave))
-	narrower := max(1, min(joining+leaving, len(c.image.Nodes)-joining-leaving))
-	use := bandwidth.Use{Clients: int64(link * min(c.busiest, saturation)), Capacity: link}
-	c.copied += c.copyPart * float64(use.Spare()) * float64(narrower) * span.Seconds()
+	var changing, others float64
+	for _, b := range c.brokers {
+		if n := c.image.Nodes[b.ID]; n != nil && n.Goal != "" {
+			changing += float64(bandwidth.Use{Clients: b.Links.Received.Clients, Capacity: link}.Spare())
+		} else {
+			others += float64(bandwidth.Use{Clients: b.Links.Sent.Clients, Capacity: link}.Spare())
+		}
+	}
+	c.copied += c.copyPart * min(changing, others) * span.Seconds()
 	for len(c.moves) > 0 {
 		m := c.moves[0]
 		isNew := func(id model.NodeID) bool { return !model.HasNode(m.From, id) }
@@ -342,7 +348,7 @@ func (c *cluster) copy(span time.Duration) {
 		}
 		c.place(m.Partition, replicas)
 	}
-	if leaving == 0 {
+	if len(c.with(metadata.GoalLeave)) == 0 {
 		c.endShares()
 	}
 }

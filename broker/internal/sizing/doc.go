@@ -17,7 +17,7 @@
 //	constants.go  every constant, with its unit and reason
 //	sizer.go      Sizer: when the number rises, and when it falls
 //	wish.go       Wish: the number with its reason
-//	reason.go     which reason that is
+//	reason.go     what keeps the number from falling, and which reason is given
 //	demand.go     Reading, and the Demand that it shows
 //	overload.go   what counts while the cluster is overloaded, and just after
 //	work.go       the cost of disk time and CPU, which more brokers need not lower

@@ -2,7 +2,6 @@ package sizing
 
 import (
 	"cmp"
-	"fmt"
 	"math"
 	"time"
 
@@ -143,19 +142,20 @@ func (r *round) forecast() *forecasts {
 	return r.forecasts
 }
 
-// leadTime is a broker's start, plus the bytes of a join over the bandwidth that brokers at the target can spare.
+// leadTime is a broker's start, plus the bytes of a join over the bandwidth that brokers can spare for it.
 func (r *round) leadTime(memory *Memory) time.Duration {
 	start := memory.startTime()
 	if r.usage.cost[linkIn] == 0 || r.usage.cost[linkOut] == 0 {
 		return start
 	}
-	present := len(r.members.staying)
-	spare := func(link resource, brokers int) float64 {
+	spare := func(link resource, load float64, brokers int) float64 {
 		capacity := 1 / r.usage.cost[link]
-		use := bandwidth.Use{Clients: int64(r.policy.Target * capacity), Capacity: int64(capacity)}
+		use := bandwidth.Use{Clients: int64(load * capacity), Capacity: int64(capacity)}
 		return float64(use.Spare()) * float64(max(1, brokers))
 	}
-	seconds := r.join.copied * float64(r.usage.heldBytes) / min(spare(linkIn, r.join.brokers), spare(linkOut, present))
+	sent := spare(linkOut, r.policy.Target, len(r.members.staying))
+	received := spare(linkIn, r.policy.Target/2, r.join.brokers) // A new broker goes from no load to the target.
+	seconds := r.join.copied * float64(r.usage.heldBytes) / min(sent, received)
 	return start + time.Duration(min(seconds, 1e9)*float64(time.Second))
 }
 
@@ -205,25 +205,6 @@ func (r *round) planJoin() {
 		next := r.members.sizeFrom(present + 1)
 		r.join = join{at: r.Now, from: present, brokers: next - present, copied: r.forecast().of(next).copied}
 	}
-}
-
-// findObstacle says why the readings cannot be trusted to let a broker go.
-func (r *round) findObstacle() (Reason, string) {
-	if r.members.fault != "" {
-		return Fault, r.members.fault
-	}
-	for _, b := range r.Brokers {
-		switch {
-		case !b.Figure.IsKnown() && r.Image.NodeLoad(b.ID).Replicas > 0:
-			return LoadUnknown, fmt.Sprintf("the load of broker %d is unknown (%s)", b.ID, b.Figure.WhyUnknown())
-		case b.Figure.Ratio >= busyTimes*r.policy.Target:
-			return Fault, fmt.Sprintf("broker %d has a load of %.0f %% (%s)", b.ID, 100*b.Figure.Ratio, b.Figure.Resource)
-		}
-	}
-	if !r.isKnown {
-		return LoadUnknown, "the load has not been watched for long enough"
-	}
-	return "", ""
 }
 
 // choose returns the size that is needed now.

@@ -85,8 +85,8 @@ func TestBrokersHaveTheirShareBeforeARampNeedsThem(t *testing.T) {
 
 func TestTheLeadTimeGrowsWithTheData(t *testing.T) {
 	c := settledAt(t, 3, 1.5)
-	// A fourth broker copies 54 of 216 replicas, at the 30 % of a link that is spare.
-	want := startGuess + 180*time.Second
+	// A fourth broker copies 54 of 216 replicas, at the 60 % of its link that it spares on average.
+	want := startGuess + 90*time.Second
 	if (c.wish.Lead - want).Abs() > want/20 {
 		t.Errorf("the lead time is %v, expected %v", c.wish.Lead, want)
 	}
@@ -125,7 +125,7 @@ func TestBrokersLeaveLateAndARiseKeepsThem(t *testing.T) {
 	c.expect(6, Load, "55 %")
 	c.offer(1.9)
 	c.pass(c.policy.Hold)
-	c.expect(6, Hold, "2m0s")
+	c.expect(6, Hold, "after 2m of")
 	c.pass(time.Minute)
 	c.expect(4, Load)
 	if got := c.wish.Remove(); !slices.Equal(got, []model.NodeID{6, 5}) {

@@ -3,8 +3,10 @@ package sizing
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
+	"github.com/ister-mq/ister/broker/internal/clientload"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/internal/leaf/plural"
 )
@@ -50,18 +52,21 @@ func (w Wish) Remove() []model.NodeID { return w.members.toRemove(w.Brokers) }
 
 // Detail is the reason as a sentence.
 func (w Wish) Detail() string {
+	brokers, has, is := plural.Count(w.fit.size, "broker"), "has", "is"
+	if w.fit.size != w.Present() || w.Reason == LoadAhead {
+		has, is = "would have", "would be"
+	}
 	highest := w.fit.load.highest()
-	busiest := fmt.Sprintf("the busiest of %s has a load of %.0f %% (%s), for a target of %.0f %%",
-		plural.Count(w.fit.size, "broker"), 100*highest, resourceNames[slices.Index(w.fit.load[:], highest)],
-		100*w.Policy.Target)
+	busiest := fmt.Sprintf("the busiest of %s %s a load of %s, for a target of %.0f %%",
+		brokers, has, load(highest, resourceNames[slices.Index(w.fit.load[:], highest)]), 100*w.Policy.Target)
 	switch w.Reason {
 	case Load:
 		return busiest
 	case LoadAhead:
-		return fmt.Sprintf("the load is about to rise: in %s, %s", w.Lead.Round(time.Second), busiest)
+		return "the load is about to rise: after the lead time, " + busiest
 	case Disks:
-		return fmt.Sprintf("the fullest disk of %s is %.0f %% full, for a bound of %.0f %%",
-			plural.Count(w.fit.size, "broker"), 100*min(w.fit.fill, 1), 100*fillMax)
+		return fmt.Sprintf("the fullest disk of %s %s %.0f %% full, for a bound of %.0f %%",
+			brokers, is, 100*min(w.fit.fill, 1), 100*fillMax)
 	case ReplicationFactor:
 		return fmt.Sprintf("topic %s wants %s", w.members.widest, plural.Count(w.members.replicas, "replica"))
 	case Quorum:
@@ -69,7 +74,18 @@ func (w Wish) Detail() string {
 	case PartitionHot:
 		return fmt.Sprintf("%s, but no further broker divides partition %s", busiest, w.subject)
 	case Hold:
-		return fmt.Sprintf("brokers leave once fewer have been enough for %s, and nothing moves", w.Policy.Hold)
+		return fmt.Sprintf("fewer brokers may do, but the number falls only after %s of that, and once all moves have ended",
+			shortTime(w.Policy.Hold))
 	}
-	return w.subject + ", so no broker leaves"
+	return w.subject + ", so the number does not fall"
+}
+
+// load is such as "62 % (link in)".
+func load(ratio float64, of clientload.Resource) string {
+	return fmt.Sprintf("%.0f %% (%s)", 100*ratio, strings.ReplaceAll(string(of), "_", " "))
+}
+
+// shortTime leaves out the seconds of whole minutes.
+func shortTime(d time.Duration) string {
+	return strings.Replace(d.Round(time.Second).String(), "m0s", "m", 1)
 }

@@ -107,6 +107,10 @@ sim-large: ## count what a join and a removal cost the controller at BROKERS=200
 plan-clusters: ## compare the plans for CLUSTERS=1000 skewed clusters with lower bounds
 	go test ./broker/internal/placement -v -run 'JoinsRelieve|UnaskedPlans' -clusters $(or $(CLUSTERS),1000)
 
+.PHONY: sim-weeks
+sim-weeks: ## judge the wanted number of brokers on WEEKS=300 drawn weeks (2 s of CPU each); FIRST=1 is the first seed
+	GOGC=800 go test ./broker/internal/sizing -count=1 -v -timeout 0 -run DrawnWeeks -weeks $(or $(WEEKS),300) -first $(or $(FIRST),1)
+
 .PHONY: sim-node
 sim-node: ## look into SEED=7 of the clusters of whole nodes: repeat, shrink, trace; TRACE=1 HISTORY=1 LONG=1 KEEP=1,4 KINDS=power,kill PARTS=group WITHIN=5s
 	$(SIMULATE) -seed $(or $(SEED),1) $(if $(TRACE),-trace) $(if $(HISTORY),-histories) $(if $(LONG),-long) $(if $(KEEP),-keep $(KEEP)) $(if $(KINDS),-kinds $(KINDS)) $(if $(PARTS),-parts $(PARTS)) $(if $(WITHIN),-writes-within $(WITHIN))

@@ -17,8 +17,8 @@ params:
   day: {type: string, default: wave, enum: [wave, step], doc: "a wave of 1 to 4, or a sudden step to twice the load"}
   by: {type: string, default: wanted, enum: [wanted, hpa], doc: "the controller's number, or the HPA's formula"}
   hold: {type: duration, default: 10s, doc: "the brokers' --scale-down-after, and the HPA's stabilization window"}
-  calm: {type: duration, default: 45s, doc: "how long the load stays at its start, at its peak, and at its end"}
-  ramp: {type: duration, default: 225s, doc: "how long the wave rises, and falls; about five lead times"}
+  calm: {type: duration, default: 60s, doc: "how long the load stays at its start, at its peak, and at its end"}
+  ramp: {type: duration, default: 175s, doc: "how long the wave rises, and falls; about five lead times"}
   link: {type: int, default: 2000000, min: 500000, max: 50000000, doc: "bytes a second of each broker, each way"}
   peak: {type: float, default: 3.2, doc: "the wave's peak, in links; a broker at the target carries 0.6"}
   before_step: {type: float, default: 1.52, doc: "the load before the step, in links"}

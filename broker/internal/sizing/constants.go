@@ -17,6 +17,9 @@ const (
 	// leaveBelow is the part of the target and of fillMax that fewer brokers must stay below, once the demand is below
 	// that part of its crest. Until then it is leaveAtCrestBelow, since the noise that brought a broker goes on.
 	leaveBelow, leaveAtCrestBelow = 0.9, 0.75
+	// riseBesideMovesFrom is the multiple of the target from which the number rises while replicas move. Readings are
+	// too high by about that much then, and brokers that come one by one get worse plans.
+	riseBesideMovesFrom = 1.1
 	// fillMax is the highest fill of a disk. It leaves the time to copy before plans stop adding replicas.
 	fillMax = 0.75
 	// saturatedFrom is the least use at which throttling means a lack of capacity. A link is saturated from about 65 %.

@@ -69,7 +69,8 @@ func (h *history) level(window time.Duration, now time.Time) (level Demand, isKn
 }
 
 // trend is the rise of the demand in a second, over about a window. It is the second lowest of the rises from block to
-// block, so that a step, a burst or noise makes none. A fall is no trend: brokers leave only for what has happened.
+// block, so that a step, a burst or noise makes none, and at most the latest, so that it ends with its ramp. A fall is
+// no trend: brokers leave only for what has happened.
 func (h *history) trend(window time.Duration, now time.Time) Demand {
 	var blocks [trendBlocks]Demand
 	span := max(window/trendBlocks, trendBlockMin)
@@ -80,7 +81,7 @@ func (h *history) trend(window time.Duration, now time.Time) Demand {
 	for i := range rises {
 		rises[i] = blocks[i+1].minus(blocks[i])
 	}
-	return ranked(rises[:], 1).atLeast(Demand{}).scaled(1 / span.Seconds())
+	return ranked(rises[:], 1).atMost(rises[len(rises)-1]).atLeast(Demand{}).scaled(1 / span.Seconds())
 }
 
 // outlook is the present demand, and what the trend makes of it within the lead time.

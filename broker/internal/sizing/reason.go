@@ -39,7 +39,7 @@ func (r *round) explain(w *Wish) {
 	target := r.policy.Target
 	least, leastReason := r.members.least(r.Voters)
 	isMissing := w.Brokers > len(r.members.staying)
-	isUnrelieved := w.fit.load.highest() >= target && r.forecasts != nil && r.forecasts.heaviestName != ""
+	isUnrelieved := w.fit.load.highest() >= target && !r.members.isChanging && r.forecasts != nil && r.forecasts.heaviestName != ""
 	isForDisks := w.fit.fill/fillMax > w.fit.load.highest()/target &&
 		w.fit.fill*float64(w.Brokers) >= r.leaveBound()*fillMax*float64(w.Brokers-1)
 	mayBeFewer := r.members.sizeFor(r.ahead, r.leaveBound()*target) < w.Brokers

@@ -155,7 +155,9 @@ func (r *round) leadTime(memory *Memory) time.Duration {
 	}
 	sent := spare(linkOut, r.policy.Target, len(r.members.staying))
 	received := spare(linkIn, r.policy.Target/2, r.join.brokers) // A new broker goes from no load to the target.
-	seconds := r.join.copied * float64(r.usage.heldBytes) / min(sent, received)
+	// The plan may be from before the latest brokers came, and a share shrinks as the cluster grows.
+	copied := r.join.copied * float64(r.join.from+r.join.brokers) / float64(len(r.members.staying)+r.join.brokers)
+	seconds := copied * float64(r.usage.heldBytes) / min(sent, received)
 	return start + time.Duration(min(seconds, 1e9)*float64(time.Second))
 }
 
@@ -218,6 +220,13 @@ func (r *round) choose(memory *Memory) fit {
 	// What the present brokers carry needs no plan.
 	isMeasured := size == len(r.members.staying) && len(r.members.leaving) == 0
 	if !isMeasured || chosen.pressure(target) >= 1 {
+		chosen = r.forecast().fit(size, r.ahead)
+	}
+	riseFrom := 1.0
+	if r.members.isChanging {
+		riseFrom = riseBesideMovesFrom
+	}
+	if chosen.pressure(target) >= riseFrom {
 		chosen = r.forecast().grown(size, r.ahead, target)
 	}
 	if !r.mayFall || chosen.size > r.needed {

@@ -313,7 +313,8 @@ func expectations(s *spec.Scenario, step *spec.Step) []string {
 	root := regexp.MustCompile(`\b` + step.ID + `\.`)
 	for _, a := range s.Judged() {
 		for _, c := range append(append([]*spec.Check{}, a.Guards...), a.Criteria...) {
-			if root.MatchString(c.Metric.String()) || slices.Contains(step.Checks, c) {
+			// A step's own check stays with that step, whose condition may skip it.
+			if root.MatchString(c.Metric.String()) && !c.AtStep || slices.Contains(step.Checks, c) {
 				add(fmt.Sprintf("%s %s %s", root.ReplaceAllString(c.Metric.String(), ""), c.Op, rendered(s, c.Value)), "")
 			}
 		}

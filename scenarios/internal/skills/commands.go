@@ -238,7 +238,13 @@ type ShellCommand struct {
 // ShellCommands returns the simple commands of a bash script, also those in loops and in $(...). Their words have no
 // quotes, and an expansion in them reads $OPEN.
 func ShellCommands(script string) ([]ShellCommand, error) {
-	file, err := syntax.NewParser().Parse(strings.NewReader(placeholder.ReplaceAllString(script, openWord)), "")
+	script = placeholder.ReplaceAllStringFunc(script, func(text string) string {
+		if strings.HasPrefix(text, "<with ") { // settings, which are flags and no argument
+			return "$" + openWord
+		}
+		return openWord
+	})
+	file, err := syntax.NewParser().Parse(strings.NewReader(script), "")
 	if err != nil {
 		return nil, err
 	}

@@ -77,6 +77,8 @@ const (
 	forecastKept, forecastDrift, fillDrift = 30 * time.Minute, 0.25, 0.02
 	// joinKept is how long the part of the data that a join would copy counts. It changes slowly.
 	joinKept = 6 * time.Hour
+	// otherSizeDoubtFrom is the part of the target from which readings, spread over another size, need a forecast.
+	otherSizeDoubtFrom = 0.5
 	// forecastFresh is the highest age of the forecasts by which the number changes.
 	forecastFresh = 10 * time.Second
 )

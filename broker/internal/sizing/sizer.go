@@ -94,14 +94,7 @@ func (s *Sizer) Decide(reading Reading, memory *Memory) Wish {
 		s.forecasts = nil
 		chosen = r.choose(memory)
 	}
-	if chosen.size > s.needed && chosen.size > len(s.members.image.Nodes) && s.asked.IsZero() {
-		s.asked = r.Now
-	}
-	if chosen.size > s.needed {
-		s.crest = 0
-		s.workCost.noteRise(s.members)
-	}
-	s.needed = chosen.size
+	r.setNeeded(chosen.size)
 
 	wish := Wish{Brokers: s.needed, Policy: s.policy, members: s.members, fit: chosen}
 	if !s.hold.isOver(s.policy.Hold) {
@@ -112,6 +105,20 @@ func (s *Sizer) Decide(reading Reading, memory *Memory) Wish {
 	}
 	r.explain(&wish)
 	return wish
+}
+
+func (r *round) setNeeded(size int) {
+	switch {
+	case size < r.needed:
+		r.asked = time.Time{} // Nobody has started them.
+	case size > r.needed:
+		r.crest = 0
+		r.workCost.noteRise(r.members)
+		if size > len(r.Image.Nodes) && r.asked.IsZero() {
+			r.asked = r.Now
+		}
+	}
+	r.needed = size
 }
 
 func (r *round) followMembers(memory *Memory) {
@@ -216,12 +223,7 @@ func (r *round) choose(memory *Memory) fit {
 	if !r.isKnown {
 		return fit{size: size}
 	}
-	chosen := fit{size, r.ahead.times(r.usage.busiest), r.usage.fill}
-	// What the present brokers carry needs no plan.
-	isMeasured := size == len(r.members.staying) && len(r.members.leaving) == 0
-	if !isMeasured || chosen.pressure(target) >= 1 {
-		chosen = r.forecast().fit(size, r.ahead)
-	}
+	chosen := r.fitOf(size)
 	riseFrom := 1.0
 	if r.members.isChanging {
 		riseFrom = riseBesideMovesFrom
@@ -243,6 +245,20 @@ func (r *round) choose(memory *Memory) fit {
 		return fewer
 	}
 	return chosen
+}
+
+// fitOf plans only if the readings leave a doubt that a size is enough.
+func (r *round) fitOf(size int) fit {
+	crowding := max(1, float64(len(r.Image.Nodes))/float64(size))
+	measured := fit{size, r.ahead.times(r.usage.busiest).scaled(crowding), r.usage.fill * crowding}
+	doubtFrom := otherSizeDoubtFrom
+	if size == len(r.Image.Nodes) && len(r.members.leaving) == 0 {
+		doubtFrom = 1
+	}
+	if measured.pressure(r.policy.Target) < doubtFrom {
+		return measured
+	}
+	return r.forecast().fit(size, r.ahead)
 }
 
 // leaveBound is the pressure that fewer brokers must stay below.

@@ -98,6 +98,18 @@ func TestTheLeadTimeGrowsWithTheData(t *testing.T) {
 	}
 }
 
+func TestARiseThatNobodyFollowsTeachesNoStartTime(t *testing.T) {
+	c := settledAt(t, 3, 2.2)
+	c.offer(0.5)
+	c.pass(4 * time.Minute)
+	c.edit(1, func(*metadata.Node) {})
+	c.tick(Interval)
+	c.expect(3, ReplicationFactor)
+	if took := c.memory.startTime(); took != startGuess {
+		t.Errorf("a start is taken to last %v", took)
+	}
+}
+
 func TestYesterdaysRiseIsExpectedByAnotherController(t *testing.T) {
 	c := newCluster(t, 3, 9)
 	c.partitionBytes = 500e6

@@ -199,7 +199,8 @@ func TestEveryCommandWithATopicIsTried(t *testing.T) {
 		})
 		isTried := slices.ContainsFunc(topicLines, func(line string) bool { return strings.HasPrefix(line, path+" ") })
 		isForKafka := strings.HasPrefix(path, "kafka ") // A topic of Apache Kafka has only one name.
-		if takes && !isTried && !isForKafka && !slices.Contains(topicsElsewhere, path) {
+		likesCluster := path == "scenario new"          // Its --like takes an address.
+		if takes && !isTried && !isForKafka && !likesCluster && !slices.Contains(topicsElsewhere, path) {
 			t.Errorf("%s takes a topic, and is not in topicLines", path)
 		}
 		for _, child := range c.Commands() {

@@ -133,6 +133,7 @@ func TestSetupsThatSayNothing(t *testing.T) {
 		promised := slices.Contains([]setups.Ability{
 			setups.AbilityAdd, setups.AbilityStart, setups.AbilityStop, setups.AbilityKill, setups.AbilityPause,
 			setups.AbilityAdmin, setups.AbilityInspect, setups.AbilityAdminister, setups.AbilitySettings,
+			setups.AbilityFollow,
 		}, a.Ability)
 		if refused := setups.Cannot(silent, a.Ability); (refused == nil) != promised || !promised && (refused.Remedy == "" || refused.What != a.What) {
 			t.Errorf("%s: %v", a.Ability, refused)

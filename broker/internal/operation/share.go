@@ -54,12 +54,14 @@ func isShare(p Pursuit) bool { return p.Do == ActShare }
 // is planned now stays owed.
 func HasOutage(im *metadata.Image) bool {
 	isDown := func(n *metadata.Node) bool { return n.Fenced && im.NodeLoad(n.ID).Replicas > 0 }
-	lacksReplica := func(p *metadata.Partition) bool {
-		return len(p.ISR) < len(p.Replicas) && len(placement.OutOfSync(p)) > 0
-	}
 	return xslices.Any(maps.Values(im.Nodes), isDown) || xslices.Any(im.Topics.Values(), func(t *metadata.Topic) bool {
-		return slices.ContainsFunc(t.Partitions, lacksReplica)
+		return slices.ContainsFunc(t.Partitions, LacksReplica)
 	})
+}
+
+// LacksReplica reports a replica outside the ISR that no move is adding.
+func LacksReplica(p *metadata.Partition) bool {
+	return len(p.ISR) < len(p.Replicas) && len(placement.OutOfSync(p)) > 0
 }
 
 // IsShareDue reports a node that is owed a share, and can get it now.

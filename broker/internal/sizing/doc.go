@@ -25,6 +25,7 @@
 //	memory.go     Memory: the last day's demand, and how long brokers take to start
 //	hold.go       the highest demand of the hold time
 //	members.go    the brokers, the sizes that racks allow, and the least size
+//	topics.go     the highest replication factor, and the topics that lack a replica
 //	forecast.go   what the planner makes of each size
 //	search.go     the fewest brokers for a demand
 package sizing

@@ -65,7 +65,8 @@ func (f *forecasts) holdFor(m *members, demand Demand, fill, target float64, now
 	hasDrifted = hasDrifted || math.Abs(fill-f.fill) > fillDrift
 	isSame := func(a, b *metadata.Node) bool { return a.ID == b.ID }
 	hasSameMembers := slices.EqualFunc(m.staying, f.members.staying, isSame) && m.isChanging == f.members.isChanging
-	return hasSameMembers && !hasDrifted && now.Sub(f.at) < forecastKept
+	hasSameWidth := m.widest.replicas == f.members.widest.replicas
+	return hasSameMembers && hasSameWidth && !hasDrifted && now.Sub(f.at) < forecastKept
 }
 
 // settled is the image as if all nodes were active, all replicas in sync, and no move had begun. The planner would leave

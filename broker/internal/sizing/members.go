@@ -8,7 +8,6 @@ import (
 
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
-	"github.com/ister-mq/ister/broker/internal/operation"
 	"github.com/ister-mq/ister/internal/leaf/xslices"
 )
 
@@ -18,18 +17,17 @@ type members struct {
 	// staying is in the order in which brokers would leave: from the largest rack, and the newest first.
 	staying, leaving []*metadata.Node
 	// racks counts the staying brokers. Those without a rack share one.
-	racks map[string]int
-	// replicas is the highest replication factor, and widest is a topic that has it.
-	replicas int
-	widest   model.TopicName
+	racks  map[string]int
+	widest width
 	// isChanging says that a broker joins or leaves, or that replicas move.
 	isChanging bool
 	// fault is a sentence, or empty.
 	fault string
 }
 
-func membersOf(im *metadata.Image) *members {
-	m := &members{image: im, racks: map[string]int{}, isChanging: len(im.LiveOperations()) > 0}
+func membersOf(im *metadata.Image, topics *topicIndex) *members {
+	topics.follow(im)
+	m := &members{image: im, widest: topics.widest, racks: map[string]int{}, isChanging: len(im.LiveOperations()) > 0}
 	nodes := im.SortedNodes()
 	isReplaced := map[model.NodeID]bool{}
 	for _, n := range nodes {
@@ -45,29 +43,11 @@ func membersOf(im *metadata.Image) *members {
 		m.racks[n.Rack]++
 		m.fault = cmp.Or(m.fault, faultOf(n))
 	}
-	if m.fault == "" && operation.HasOutage(im) {
+	if m.fault == "" && len(topics.outOfSync) > 0 {
 		m.fault = "replicas are out of sync"
-	}
-	for t := range im.Topics.Values() {
-		winsTie := t.DesiredReplicas == m.replicas && compareTopics(t.Name, m.widest) < 0
-		if t.DesiredReplicas > m.replicas || winsTie {
-			m.replicas = t.DesiredReplicas
-			m.widest = t.Name
-		}
 	}
 	m.sortStaying()
 	return m
-}
-
-// compareTopics puts the users' topics first.
-func compareTopics(a, b model.TopicName) int {
-	if a.IsInternal() != b.IsInternal() {
-		if b.IsInternal() {
-			return -1
-		}
-		return 1
-	}
-	return cmp.Or(cmp.Compare(a.Namespace, b.Namespace), cmp.Compare(a.Topic, b.Topic))
 }
 
 func faultOf(n *metadata.Node) string {
@@ -111,10 +91,10 @@ func (m *members) least(voters int) (int, Reason) {
 	if m.image.Voters > 0 {
 		voters = min(voters, m.image.Voters) // A voter's successor is promoted before it leaves.
 	}
-	if voters > m.replicas {
+	if voters > m.widest.replicas {
 		return m.sizeFrom(voters), Quorum
 	}
-	return m.sizeFrom(max(1, m.replicas)), ReplicationFactor
+	return m.sizeFrom(max(1, m.widest.replicas)), ReplicationFactor
 }
 
 // racksToAdd names the smallest rack for each broker that is missing to a size.

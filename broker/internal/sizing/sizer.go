@@ -31,6 +31,7 @@ type Sizer struct {
 
 	previous  time.Time // of the latest reading
 	members   *members
+	topics    topicIndex
 	history   history
 	calmLevel Demand // the latest
 	overload  overload
@@ -126,7 +127,7 @@ func (r *round) followMembers(memory *Memory) {
 	if before != nil && before.image == r.Image {
 		return
 	}
-	r.members = membersOf(r.Image)
+	r.members = membersOf(r.Image, &r.topics)
 	present := len(r.members.staying)
 	r.needed = cmp.Or(r.needed, present)
 	if before != nil && present > len(before.staying) {

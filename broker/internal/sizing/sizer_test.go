@@ -44,6 +44,18 @@ func TestAnIdleClusterWantsItsReplicationFactorAndPlansNothing(t *testing.T) {
 	c.expect(3, Quorum)
 }
 
+func TestTheLeastNumberFollowsTheTopics(t *testing.T) {
+	c := newCluster(t, 5, 2)
+	c.policy.Hold = time.Minute
+	wide := model.TopicName{Namespace: "default", Topic: "wide"}
+	c.must(&metadata.CreateTopic{Name: wide, Replicas: 5})
+	c.pass(2 * time.Minute)
+	c.expect(5, ReplicationFactor, "/default/wide")
+	c.must(&metadata.DeleteTopic{Name: wide})
+	c.pass(2 * Interval)
+	c.expect(3, ReplicationFactor, "/default/t0")
+}
+
 func TestAStepIsAnsweredAtOnceAndByAllThatIsMissing(t *testing.T) {
 	for _, hold := range []time.Duration{15 * time.Second, DefaultHold} {
 		for before, want := range map[float64]int{1.05: 4, 1.15: 4, 1.55: 6, 1.7: 6} {
@@ -259,7 +271,8 @@ func TestASpikeOfDiskTimeAddsNoBroker(t *testing.T) {
 			c.diskCost = 1.9
 		}
 		c.brokers = nil
-		if c.tick(Interval); c.wish.Brokers != 3 {
+		c.tick(Interval)
+		if c.wish.Brokers != 3 {
 			t.Fatalf("after %d s, %d are wanted: %s", second, c.wish.Brokers, c.wish.Detail())
 		}
 	}
@@ -310,7 +323,8 @@ func TestNoDisturbanceLowersTheNumber(t *testing.T) {
 					c.elect()
 				}
 				for range 50 {
-					if c.tick(Interval); c.wish.Brokers < before {
+					c.tick(Interval)
+					if c.wish.Brokers < before {
 						t.Fatalf("%s, seed %d: %d fell to %d: %s", name, seed, before, c.wish.Brokers, c.wish.Detail())
 					}
 				}

@@ -68,7 +68,8 @@ func (w Wish) Detail() string {
 		return fmt.Sprintf("the fullest disk of %s %s %.0f %% full, for a bound of %.0f %%",
 			brokers, is, 100*min(w.fit.fill, 1), 100*fillMax)
 	case ReplicationFactor:
-		return fmt.Sprintf("topic %s wants %s", w.members.widest, plural.Count(w.members.replicas, "replica"))
+		widest := w.members.widest
+		return fmt.Sprintf("topic %s wants %s", widest.topic, plural.Count(widest.replicas, "replica"))
 	case Quorum:
 		return "each voter of the metadata quorum needs a broker"
 	case PartitionHot:

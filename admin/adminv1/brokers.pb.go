@@ -310,7 +310,7 @@ type BrokersWanted struct {
 	Detail string `protobuf:"bytes,4,opt,name=detail,proto3" json:"detail,omitempty"`
 	// target_load_ratio is the client load that the busiest broker is to stay below.
 	TargetLoadRatio float64 `protobuf:"fixed64,5,opt,name=target_load_ratio,json=targetLoadRatio,proto3" json:"target_load_ratio,omitempty"`
-	// lead_time_ms is how long one more broker would take to start and to get its share. It is absent while unknown.
+	// lead_time_ms is how long the missing brokers, or one more, would take to get their share. It is absent while unknown.
 	LeadTimeMs *int64 `protobuf:"varint,6,opt,name=lead_time_ms,json=leadTimeMs,proto3,oneof" json:"lead_time_ms,omitempty"`
 	// add_racks has the rack of each broker that is missing, and "" in a cluster without racks.
 	AddRacks []string `protobuf:"bytes,7,rep,name=add_racks,json=addRacks,proto3" json:"add_racks,omitempty"`

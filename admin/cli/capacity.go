@@ -47,8 +47,8 @@ func (a *app) capacityCommand() *cobra.Command {
 		Long: `How many brokers the cluster needs now, or what a planned load would need.
 
 Without --rate or --records, it shows the number of brokers that the controller wants,
-why, and which to add or remove. The lead time is how long one more broker would take to
-start and to get its share. While the number is unknown, the exit status is 6.
+why, and which to add or remove. The lead time is how long new brokers would take to
+start and to get their share. While the number is unknown, the exit status is 6.
 
 With one of them, it says how many brokers, disks and partitions that load needs, and what
 runs out first. The other flags describe that load, and are refused without it.

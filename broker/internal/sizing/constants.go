@@ -41,9 +41,9 @@ const (
 const (
 	// Interval is the time between two calls of Sizer.Decide.
 	Interval = time.Second
-	// An overload counts once it has lasted one part in overloadPart of the lead time, within these bounds. The more a
-	// join costs, the longer a burst may be that does not begin one.
-	overloadPart, overloadMin, overloadMax = 4, 4 * time.Second, 75 * time.Second
+	// An overload counts once it has lasted half of what the lead time has above cheapLead, within these bounds. The more
+	// a join costs, the longer a burst may be that does not begin one.
+	cheapLead, overloadMin, overloadMax = 90 * time.Second, 4 * time.Second, 75 * time.Second
 	// It counts after overloadMin if the brokers carry stepTimes as much as before it. Few bursts do that.
 	stepTimes = 1.5
 	// The level is the median of levelBlocks means. Together they span one part in calmPart of the hold time, up to

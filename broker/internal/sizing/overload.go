@@ -38,7 +38,7 @@ func (o *overload) correct(r *round, u usage, level Demand) (_ Demand, isUrgent 
 	if o.began.IsZero() || isRelieved || o.wasChanging && !m.isChanging {
 		*o = overload{began: r.Now, members: len(m.staying), level: level, wasChanging: m.isChanging}
 	}
-	patience := min(max(r.lead/overloadPart, overloadMin), overloadMax)
+	patience := min(max((r.lead-cheapLead)/2, overloadMin), overloadMax)
 	if u.demand.highest() >= stepTimes*o.level.highest() {
 		patience = overloadMin
 	}

@@ -78,7 +78,7 @@ type round struct {
 func (s *Sizer) Decide(reading Reading, memory *Memory) Wish {
 	r := &round{Sizer: s, Reading: reading, usage: measure(reading.Brokers)}
 	r.followMembers(memory)
-	r.lead = r.leadTime(memory)
+	r.lead = r.leadTime(s.join, memory)
 	r.expect(memory)
 
 	r.obstacle, r.obstacleDetail = r.findObstacle()
@@ -102,7 +102,7 @@ func (s *Sizer) Decide(reading Reading, memory *Memory) Wish {
 		wish.Brokers = max(s.needed, len(s.members.staying))
 	}
 	if r.usage.cost[linkIn] > 0 {
-		wish.Lead = r.lead
+		wish.Lead = r.leadTime(r.joinFor(wish.Brokers), memory)
 	}
 	r.explain(&wish)
 	return wish
@@ -151,7 +151,7 @@ func (r *round) forecast() *forecasts {
 }
 
 // leadTime is a broker's start, plus the bytes of a join over the bandwidth that brokers can spare for it.
-func (r *round) leadTime(memory *Memory) time.Duration {
+func (r *round) leadTime(j join, memory *Memory) time.Duration {
 	start := memory.startTime()
 	if r.usage.cost[linkIn] == 0 || r.usage.cost[linkOut] == 0 {
 		return start
@@ -162,9 +162,9 @@ func (r *round) leadTime(memory *Memory) time.Duration {
 		return float64(use.Spare()) * float64(max(1, brokers))
 	}
 	sent := spare(linkOut, r.policy.Target, len(r.members.staying))
-	received := spare(linkIn, r.policy.Target/2, r.join.brokers) // A new broker goes from no load to the target.
+	received := spare(linkIn, r.policy.Target/2, j.brokers) // A new broker goes from no load to the target.
 	// The plan may be from before the latest brokers came, and a share shrinks as the cluster grows.
-	copied := r.join.copied * float64(r.join.from+r.join.brokers) / float64(len(r.members.staying)+r.join.brokers)
+	copied := j.copied * float64(j.from+j.brokers) / float64(len(r.members.staying)+j.brokers)
 	seconds := copied * float64(r.usage.heldBytes) / min(sent, received)
 	return start + time.Duration(min(seconds, 1e9)*float64(time.Second))
 }
@@ -215,6 +215,17 @@ func (r *round) planJoin() {
 		next := r.members.sizeFrom(present + 1)
 		r.join = join{at: r.Now, from: present, brokers: next - present, copied: r.forecast().of(next).copied}
 	}
+}
+
+// joinFor is the join of the brokers that are missing to a size, if that has been planned, or else the next join.
+func (r *round) joinFor(size int) join {
+	present := len(r.members.staying)
+	if r.forecasts != nil && size > present {
+		if planned, isPlanned := r.forecasts.bySize[size]; isPlanned {
+			return join{from: present, brokers: size - present, copied: planned.copied}
+		}
+	}
+	return r.join
 }
 
 // choose returns the size that is needed now.

@@ -60,7 +60,7 @@ func TestAStepIsAnsweredAtOnceAndByAllThatIsMissing(t *testing.T) {
 	for _, hold := range []time.Duration{15 * time.Second, DefaultHold} {
 		for before, want := range map[float64]int{1.05: 4, 1.15: 4, 1.55: 6, 1.7: 6} {
 			c := newCluster(t, 3, 9)
-			c.policy.Hold, c.partitionBytes = hold, 10e6
+			c.policy.Hold, c.partitionBytes = hold, 60e6
 			c.offer(before)
 			c.pass(time.Hour)
 			c.expect(3, ReplicationFactor)
@@ -101,6 +101,10 @@ func TestTheLeadTimeGrowsWithTheData(t *testing.T) {
 	want := startGuess + 90*time.Second
 	if (c.wish.Lead - want).Abs() > want/20 {
 		t.Errorf("the lead time is %v, expected %v", c.wish.Lead, want)
+	}
+	doubled := settledAt(t, 3, 3.3) // Three more copy 108, at the 30 % that three brokers spare.
+	if want := startGuess + 120*time.Second; (doubled.wish.Lead - want).Abs() > want/20 {
+		t.Errorf("the lead time of %d brokers is %v, expected %v", doubled.wish.Brokers, doubled.wish.Lead, want)
 	}
 	c.isFollowed, c.startTime = true, 2*time.Minute
 	c.offer(2)

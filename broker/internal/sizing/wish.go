@@ -32,7 +32,7 @@ type Wish struct {
 	Brokers int
 	Reason  Reason
 	Policy  Policy
-	// Lead is the lead time of the next join, or 0 while the capacity of the links is unknown.
+	// Lead is the lead time of the brokers that are missing, or of the next one. It is 0 while the links are unknown.
 	Lead time.Duration
 
 	members *members

@@ -105,10 +105,12 @@ func TestMemberEndsAtAnyFailedWriteAndComesBack(t *testing.T) {
 			atEachWrite(t, func(t *testing.T, disk *faultyDisk) {
 				l := newLab(t, 1, 3, SnapshotPolicy{Trailing: c.trailing})
 				n := l.nodes[0]
-				leader := l.leaveBehind(n, c.uncommitted)
+				l.leaveBehind(n, c.uncommitted)
 				var isBroken atomic.Bool
 				if l.startOn(disk, n, &isBroken) {
 					time.Sleep(3 * time.Second)
+					// Until an entry follows the snapshot, raft stands for election with the log that it has dropped, and loses.
+					leader := l.commit(l.others(n)...)
 					// Each of these fails once the member has ended.
 					_ = leader.Transfer(l.within(time.Second), n.member.Node)
 					time.Sleep(time.Second)
@@ -129,8 +131,8 @@ func TestMemberEndsAtAnyFailedWriteAndComesBack(t *testing.T) {
 	}
 }
 
-// leaveBehind kills a leader that has uncommitted entries. It returns the successor, which has taken a snapshot.
-func (l *lab) leaveBehind(n *labNode, uncommitted int) (successor *labNode) {
+// leaveBehind kills a leader that has uncommitted entries. Its successor takes a snapshot.
+func (l *lab) leaveBehind(n *labNode, uncommitted int) {
 	others := l.others(n)
 	defer l.cut(n, others...)()
 	n.mute(others...)
@@ -139,11 +141,11 @@ func (l *lab) leaveBehind(n *labNode, uncommitted int) (successor *labNode) {
 		_, _, _ = n.Propose(l.within(time.Millisecond), []byte("uncommitted"))
 	}
 	n.kill()
+	var successor *labNode
 	for range 5 {
 		successor = l.commit(others...)
 	}
 	mustDo(l.t, successor.Snapshot())
-	return successor
 }
 
 // wantEnded holds that a member has reported its failed write, and neither writes, leads nor answers since.

@@ -120,7 +120,9 @@ func lookUpsWaitTogether(t *testing.T) {
 	c.mustNot(err)
 	for _, part := range response.Topics[0].Partitions {
 		if part.ErrorCode != kerr.KafkaStorageError.Code {
-			t.Errorf("partition %d: got %v, want that of the store", part.Partition, kerr.ErrorForCode(part.ErrorCode))
+			p.id.Index = part.Partition
+			t.Errorf("partition %d with the head %+v: got offset %d and error %v, want the error of the store",
+				part.Partition, p.image().Head(p.id), part.Offset, kerr.ErrorForCode(part.ErrorCode))
 		}
 	}
 }

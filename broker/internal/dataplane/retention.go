@@ -73,11 +73,15 @@ func (l *local) rollExpired(age time.Duration, bytes int64) (err error) {
 	return err
 }
 
-// closedBeyond is the end of the closed segments that are as old as age, or are followed by so many bytes. A negative
-// bound is none. Under mu.
-func (l *local) closedBeyond(age time.Duration, bytes int64) model.Offset {
+// closedBeyond is the end of the closed segments that are as old as age, or are followed by so many bytes. It is 0 if
+// there is none. A negative bound is none. Under mu.
+func (l *local) closedBeyond(age time.Duration, bytes int64) (to model.Offset) {
+	// It looks at the log only once, since a change deletes segments without mu.
 	segments, now := l.log.Segments(), l.plane.clock.now()
-	total, to := l.log.Bytes(), l.log.LogStart()
+	var total int64
+	for _, s := range segments {
+		total += s.Bytes
+	}
 	for _, s := range segments[:len(segments)-1] {
 		old := age >= 0 && now.Sub(s.Appended) >= age
 		large := bytes >= 0 && total-s.Bytes >= bytes

@@ -20,7 +20,7 @@ type Facts struct {
 	Store    StoreState
 
 	Log Log
-	// Start and End are those of the local log.
+	// Start and End are those of the local log. While it IsChanging, Log may already show others.
 	Start, End                model.Offset
 	HighWatermark, LastStable model.Offset
 	// IsChanging reports that the log is being cut or emptied at this moment.
@@ -103,7 +103,8 @@ type Spans interface {
 // Log is a replica's log, as far as the rules read it.
 type Log interface {
 	Spans
-	// ClosedBeyond is the end of the closed segments that exceed a bound, or the log start if none does.
+	// ClosedBeyond is the end of the closed segments that exceed a bound, or 0 if none does. The log start
+	// would not do for that: it can move while the rules read, and would then pass for the end of expired records.
 	ClosedBeyond(Bound) model.Offset
 }
 

@@ -109,7 +109,7 @@ func (r *round) expiredInStore(f *Facts) model.Offset {
 func (f *Facts) expiredLocally() model.Offset {
 	to := min(f.Log.ClosedBeyond(f.Settings.Retention), f.HighWatermark)
 	if to <= f.Start {
-		return 0 // That the log begins here does not show that anything has expired.
+		return 0 // No committed record of this log has expired.
 	}
 	return to
 }

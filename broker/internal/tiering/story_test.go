@@ -36,10 +36,10 @@ func (l *fakeLog) BytesBetween(from, to model.Offset) int64 {
 	return max(int64(min(to, l.end)-max(from, l.start)), 0) * l.recordBytes
 }
 
-func (l *fakeLog) ClosedBeyond(b Bound) model.Offset {
-	to := l.start
+func (l *fakeLog) ClosedBeyond(b Bound) (to model.Offset) {
 	for _, end := range l.closed {
-		if b.Ms >= 0 && end <= l.oldTo || b.Bytes >= 0 && l.BytesBetween(end, l.end) >= b.Bytes {
+		isBeyond := b.Ms >= 0 && end <= l.oldTo || b.Bytes >= 0 && l.BytesBetween(end, l.end) >= b.Bytes
+		if isBeyond && end > l.start {
 			to = max(to, end)
 		}
 	}

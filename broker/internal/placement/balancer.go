@@ -19,6 +19,7 @@ type balancer struct {
 	// sides are the gauges that count in the choice between steps.
 	sides     []*gauge
 	overlap   overlap
+	sources   sources
 	meanStake float64
 
 	// What the finished goals protect, and what is outside the scope of the plan.

@@ -136,6 +136,9 @@ func (b *balancer) rate(st step, g *gauge, gain float64) float64 {
 	if st.isCopy {
 		add(b.widening(st) * b.stake(st.p) / b.meanStake)
 	}
+	if b.of[trafficOut].matters() {
+		add(tuning.SideWeight * b.sources.relief(st) * gain / g.grain)
+	}
 	// A preferred leader returns by itself. Any other leadership that the node got instead would then be too much.
 	if isReturn := st.p.base[0] == st.to.ID && st.p.baseLeader == st.from.ID && !st.isCopy; isReturn {
 		benefit *= tuning.Decisive

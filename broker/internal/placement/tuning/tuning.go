@@ -81,6 +81,8 @@ const (
 	CopyOverhead = 1 << 20
 	// SideWeight is the factor for a lesser concern, which should decide only between steps that are about as good.
 	SideWeight = 0.25
+	// SourceLead is by how many copies a leader is behind the busiest source when its partitions are preferred in full.
+	SourceLead = 4
 	// Decisive is the factor for a concern that should outweigh all others, such as the relief of a busy node.
 	Decisive = 20
 )

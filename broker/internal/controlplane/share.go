@@ -46,10 +46,13 @@ func owesShares(im *metadata.Image) bool {
 
 // gatherWait is how long it pays to wait for further brokers.
 func (term *controllerTerm) gatherWait() time.Duration {
+	isSaturated := term.anyReports(isThrottling) // not for a flood that has just ended
+	wish := term.wish.Load()
+	haveAllCome := wish != nil && wish.IsMet()
 	switch {
-	case term.anyReports(isThrottling): // not for a flood that has just ended
+	case isSaturated && !haveAllCome:
 		return operation.GatherWaitSaturated
-	case len(term.waitingNodes(time.Now())) > 0:
+	case isSaturated || len(term.waitingNodes(time.Now())) > 0:
 		return operation.GatherWait
 	}
 	return 0

@@ -12,7 +12,7 @@ import (
 )
 
 // How long after the latest arrival a share waits for further brokers. A saturated cluster waits longer, since it needs
-// minutes to copy anything twice.
+// minutes to copy anything twice, unless it has just the brokers that it wants.
 const GatherWait, GatherWaitSaturated = 1500 * time.Millisecond, 6 * time.Second
 
 // Newcomers are the nodes that are on their way to a share, with when the controller first saw each so.

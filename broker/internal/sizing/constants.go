@@ -30,6 +30,9 @@ const (
 	evenFrom = 0.8
 	// indivisibleTimes is the multiple of the busiest partition's load that its leader may have in any case.
 	indivisibleTimes = 1.2
+	// spreadNoiseTimes is the multiple of its usual part of the traffic from which the busiest broker's part has really
+	// changed.
+	spreadNoiseTimes = 1.4
 	// reliefMin is the part of the busiest broker's load that more brokers must take off, if none meet the target.
 	reliefMin = 0.1
 	// growthMax is the multiple of the members that is asked for at most, and brokersMax bounds that. A wrong capacity
@@ -55,6 +58,8 @@ const (
 	trendBlocks, trendBlockMin = 6, 4 * time.Second
 	// costWindow is how long a higher cost in disk time or CPU has to last, for the most part. Retention runs twice in it.
 	costWindow = time.Minute
+	// spreadKept is over how long each broker's part of the traffic is averaged.
+	spreadKept = time.Hour
 	// leadMax bounds how far the trend and the day's memory are followed.
 	leadMax = 2 * time.Hour
 	// startGuess is a broker's start until one has been seen. One that takes more than startMax waited for a person.

@@ -22,6 +22,7 @@
 //	overload.go   what counts while the cluster is overloaded, and just after
 //	work.go       the cost of disk time and CPU, which more brokers need not lower
 //	history.go    the level and the trend of recent demand
+//	spread.go     how the traffic is usually divided among the brokers
 //	memory.go     Memory: the last day's demand, and how long brokers take to start
 //	hold.go       the highest demand of the hold time
 //	members.go    the brokers, the sizes that racks allow, and the least size

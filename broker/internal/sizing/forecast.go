@@ -34,6 +34,8 @@ type forecasts struct {
 	members *members
 	world   placement.World
 	bySize  map[int]forecast
+	// usual is as for spread.
+	usual Demand
 
 	// heaviest is the part of the demand that the busiest partition puts on its leader. IsHot is as for PARTITION_HOT,
 	// and hot is then the part that it has of the whole demand.
@@ -104,6 +106,9 @@ func (f *forecasts) of(size int) forecast {
 	plan, err := f.plan(size)
 	all, most := sumAndMost(plan.After.Nodes)
 	out := forecast{busiest: most.partOf(all)}
+	if f.staysAsItIs(size) {
+		out.busiest = withoutNoise(out.busiest, f.usual)
+	}
 	var held int64
 	for _, n := range plan.After.Nodes {
 		held += n.Bytes
@@ -119,10 +124,15 @@ func (f *forecasts) of(size int) forecast {
 	return out
 }
 
-// plan is what the controller would do for a size. At the present one that is nothing, unless it balances by itself.
-func (f *forecasts) plan(size int) (placement.Plan, error) {
+// staysAsItIs reports the present size, unless the controller balances by itself.
+func (f *forecasts) staysAsItIs(size int) bool {
 	m := f.members
-	if size == len(m.image.Nodes) && !m.isChanging && m.image.Balancing.Mode != metadata.BalancingOn {
+	return size == len(m.image.Nodes) && !m.isChanging && m.image.Balancing.Mode != metadata.BalancingOn
+}
+
+// plan is what the controller would do for a size.
+func (f *forecasts) plan(size int) (placement.Plan, error) {
+	if f.staysAsItIs(size) {
 		return placement.Plan{After: placement.MeasureWorld(f.world)}, nil
 	}
 	w, leaving := f.resized(size)

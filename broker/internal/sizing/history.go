@@ -68,9 +68,9 @@ func (h *history) level(window time.Duration, now time.Time) (level Demand, isKn
 	return median(blocks[:]), true
 }
 
-// trend is the rise of the demand in a second, over about a window. It is the second lowest of the rises from block to
-// block, so that a step, a burst or noise makes none, and at most the latest, so that it ends with its ramp. A fall is
-// no trend: brokers leave only for what has happened.
+// trend is the rise of the demand in a second, over about a window. It takes a rise from each block to the next, so that
+// a step, a burst or noise makes none. It is their median, and at most the latest, so that it ends with its ramp. A fall
+// is no trend: brokers leave only for what has happened.
 func (h *history) trend(window time.Duration, now time.Time) Demand {
 	var blocks [trendBlocks]Demand
 	span := max(window/trendBlocks, trendBlockMin)
@@ -81,7 +81,13 @@ func (h *history) trend(window time.Duration, now time.Time) Demand {
 	for i := range rises {
 		rises[i] = blocks[i+1].minus(blocks[i])
 	}
-	return ranked(rises[:], 1).atMost(rises[len(rises)-1]).atLeast(Demand{}).scaled(1 / span.Seconds())
+	usual := median(rises[:]).atMost(rises[len(rises)-1])
+	return usual.combined(ranked(rises[:], 0), func(usual, least float64) float64 {
+		if least <= 0 {
+			return 0
+		}
+		return usual / span.Seconds()
+	})
 }
 
 // outlook is the present demand, and what the trend makes of it within the lead time.

@@ -11,6 +11,8 @@ type overload struct {
 	level       Demand
 	wasChanging bool
 
+	// isImminent says that it is about to count. A rise now would ask for only some of the brokers.
+	isImminent bool
 	// peak is the highest demand that has counted.
 	peak Demand
 	// backlogUntil is when producers have had a lead time to catch up, on the brokers that came to relieve them.
@@ -42,7 +44,9 @@ func (o *overload) correct(r *round, u usage, level Demand) (_ Demand, isUrgent 
 	if u.demand.highest() >= stepTimes*o.level.highest() {
 		patience = overloadMin
 	}
-	if r.Now.Sub(o.began) < patience {
+	hasLasted := r.Now.Sub(o.began) >= patience
+	o.isImminent = !hasLasted && patience == overloadMin
+	if !hasLasted {
 		return u.demand, false
 	}
 	demand := u.demand

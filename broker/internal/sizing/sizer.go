@@ -36,6 +36,7 @@ type Sizer struct {
 	calmLevel Demand // the latest
 	overload  overload
 	workCost  workCost
+	spread    spread
 	hold      hold
 	forecasts *forecasts // nil: none is kept
 	join      join
@@ -78,13 +79,19 @@ type round struct {
 func (s *Sizer) Decide(reading Reading, memory *Memory) Wish {
 	r := &round{Sizer: s, Reading: reading, usage: measure(reading.Brokers)}
 	r.followMembers(memory)
-	r.lead = r.leadTime(s.join, memory)
+	r.lead = r.leadTime(s.join, s.policy.Target, memory)
 	r.expect(memory)
 
 	r.obstacle, r.obstacleDetail = r.findObstacle()
 	sound := min(r.Now.Sub(s.previous), s.policy.Hold/2)
 	if r.obstacle != "" || s.previous.IsZero() {
 		sound = 0
+	}
+	switch {
+	case s.members.isChanging:
+		s.spread = spread{}
+	case s.members.fault == "" && !s.previous.IsZero() && r.Now.After(s.previous):
+		s.spread.note(r.Brokers, r.Now.Sub(s.previous))
 	}
 	s.previous = r.Now
 	s.hold.pass(sound, s.policy.Hold, r.ahead)
@@ -102,7 +109,9 @@ func (s *Sizer) Decide(reading Reading, memory *Memory) Wish {
 		wish.Brokers = max(s.needed, len(s.members.staying))
 	}
 	if r.usage.cost[linkIn] > 0 {
-		wish.Lead = r.leadTime(r.joinFor(wish.Brokers), memory)
+		// Brokers that are asked for late meet a load above the target, which leaves less to spare.
+		load := max(s.policy.Target, r.level[linkOut]/float64(max(1, r.usage.loaded)))
+		wish.Lead = r.leadTime(r.joinFor(wish.Brokers), load, memory)
 	}
 	r.explain(&wish)
 	return wish
@@ -146,12 +155,13 @@ func (r *round) followMembers(memory *Memory) {
 func (r *round) forecast() *forecasts {
 	if r.forecasts == nil || !r.forecasts.holdFor(r.members, r.level, r.usage.fill, r.policy.Target, r.Now) {
 		r.forecasts = newForecasts(r.Gather(), r.members, r.level, r.usage.fill, r.Now)
+		r.forecasts.usual = r.spread.usual()
 	}
 	return r.forecasts
 }
 
-// leadTime is a broker's start, plus the bytes of a join over the bandwidth that brokers can spare for it.
-func (r *round) leadTime(j join, memory *Memory) time.Duration {
+// leadTime is a broker's start, plus the bytes of a join over the bandwidth that brokers can spare at a load.
+func (r *round) leadTime(j join, load float64, memory *Memory) time.Duration {
 	start := memory.startTime()
 	if r.usage.cost[linkIn] == 0 || r.usage.cost[linkOut] == 0 {
 		return start
@@ -161,7 +171,7 @@ func (r *round) leadTime(j join, memory *Memory) time.Duration {
 		use := bandwidth.Use{Clients: int64(load * capacity), Capacity: int64(capacity)}
 		return float64(use.Spare()) * float64(max(1, brokers))
 	}
-	sent := spare(linkOut, r.policy.Target, len(r.members.staying))
+	sent := spare(linkOut, min(load, 1), len(r.members.staying))
 	received := spare(linkIn, r.policy.Target/2, j.brokers) // A new broker goes from no load to the target.
 	// The plan may be from before the latest brokers came, and a share shrinks as the cluster grows.
 	copied := j.copied * float64(j.from+j.brokers) / float64(len(r.members.staying)+j.brokers)
@@ -240,7 +250,7 @@ func (r *round) choose(memory *Memory) fit {
 	if r.members.isChanging {
 		riseFrom = riseBesideMovesFrom
 	}
-	if chosen.pressure(target) >= riseFrom {
+	if chosen.pressure(target) >= riseFrom && !r.overload.isImminent {
 		chosen = r.forecast().grown(size, r.ahead, target)
 	}
 	if !r.mayFall || chosen.size > r.needed {

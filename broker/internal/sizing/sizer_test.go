@@ -1,6 +1,7 @@
 package sizing
 
 import (
+	"math"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -80,6 +81,30 @@ func TestAStepIsAnsweredAtOnceAndByAllThatIsMissing(t *testing.T) {
 	}
 }
 
+// Brokers report the mean of some seconds, so a step reaches the controller as a steep ramp.
+func TestAStepRaisesTheNumberOnceAndItsLeadTimeKnowsTheOverload(t *testing.T) {
+	for seconds := 1.0; seconds <= 6; seconds++ {
+		c := newCluster(t, 3, 9)
+		c.policy.Hold, c.partitionBytes = 10*time.Second, 30e6
+		c.offer(1.55)
+		c.pass(time.Hour)
+		numbers := []int{c.wish.Brokers}
+		for s := 1.0; s <= 15; s++ {
+			c.offer(1.55 * (1 + min(s/seconds, 1)))
+			c.tick(Interval)
+			numbers = append(numbers, c.wish.Brokers)
+		}
+		if numbers = slices.Compact(numbers); !slices.Equal(numbers, []int{3, 6}) {
+			t.Errorf("a step within %v s: got the numbers %v, expected 3 and 6", seconds, numbers)
+		}
+		// Three saturated brokers copy half of 216 replicas, at a quarter of what their clients have.
+		want := startGuess.Seconds() + 108*30e6/(3*link/4)
+		if got := c.wish.Lead.Seconds(); math.Abs(got-want) > 0.1*want {
+			t.Errorf("a step within %v s: got a lead time of %.0f s, expected %.0f", seconds, got, want)
+		}
+	}
+}
+
 func TestBrokersHaveTheirShareBeforeARampNeedsThem(t *testing.T) {
 	c := settledAt(t, 3, 0.9)
 	c.isFollowed = true
@@ -102,8 +127,8 @@ func TestTheLeadTimeGrowsWithTheData(t *testing.T) {
 	if (c.wish.Lead - want).Abs() > want/20 {
 		t.Errorf("the lead time is %v, expected %v", c.wish.Lead, want)
 	}
-	doubled := settledAt(t, 3, 3.3) // Three more copy 108, at the 30 % that three brokers spare.
-	if want := startGuess + 120*time.Second; (doubled.wish.Lead - want).Abs() > want/20 {
+	doubled := settledAt(t, 3, 3.3) // Three more copy 108, at the 25 % that saturated brokers spare.
+	if want := startGuess + 144*time.Second; (doubled.wish.Lead - want).Abs() > want/20 {
 		t.Errorf("the lead time of %d brokers is %v, expected %v", doubled.wish.Brokers, doubled.wish.Lead, want)
 	}
 	c.isFollowed, c.startTime = true, 2*time.Minute
@@ -182,6 +207,35 @@ func TestABrokerThatSomebodyAddsStaysForTheHoldTime(t *testing.T) {
 	c.tick(Interval)
 	if c.wish.Present() != 4 || c.wish.Brokers > 4 {
 		t.Errorf("during a replacement, %d of %d are wanted", c.wish.Brokers, c.wish.Present())
+	}
+}
+
+func TestANoisyLookAddsNoBrokerButAChangeDoes(t *testing.T) {
+	for times, want := range map[float64]int{1.3: 3, 2: 4} {
+		c := settledAt(t, 3, 1.65)
+		c.pass(time.Hour)
+		c.sizer.forecasts = nil
+		for i, id := range c.ids {
+			if c.image.Partition(id).Leader == 1 {
+				c.offered[i] *= times
+			}
+		}
+		var sum float64
+		for _, rate := range c.offered {
+			sum += rate
+		}
+		for i := range c.offered {
+			c.offered[i] *= 1.65 * link / 3 / sum
+		}
+		c.brokers = nil
+		c.pass(time.Minute)
+		if c.wish.Brokers != want {
+			t.Errorf("one leader has %v times the traffic: got %d brokers, expected %d", times, c.wish.Brokers, want)
+		}
+		c.pass(2 * time.Hour)
+		if c.wish.Brokers != 4 {
+			t.Errorf("%v times the traffic has lasted: got %d brokers, expected 4", times, c.wish.Brokers)
+		}
 	}
 }
 

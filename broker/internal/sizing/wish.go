@@ -44,6 +44,9 @@ type Wish struct {
 // Present counts the members that are not leaving.
 func (w Wish) Present() int { return len(w.members.staying) }
 
+// IsMet reports that the load asks for just the brokers that are present.
+func (w Wish) IsMet() bool { return w.Brokers == w.Present() && (w.Reason == Load || w.Reason == LoadAhead) }
+
 // AddRacks has the rack of each broker that is missing.
 func (w Wish) AddRacks() []string { return w.members.racksToAdd(w.Brokers) }
 

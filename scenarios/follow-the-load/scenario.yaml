@@ -38,8 +38,12 @@ aspects:
   - id: day
     title: The cluster follows its load
     steps:
-      # With this retention, the lead time is about a fifth of the ramp.
-      - topic.create: {name: /default/day-, count: "${params.topics}", config: {retention.ms: "30000"}, segment_bytes: 262144}
+      # With this retention, the wave's lead time is about a fifth of its ramp. The step begins at twice the load.
+      - topic.create:
+          name: /default/day-
+          count: ${params.topics}
+          config: {retention.ms: '${params.day == "wave" ? "30000" : "20000"}'}
+          segment_bytes: 262144
         id: day_topics
         title: Create the topics
       # Each record of 10,000 bytes crosses three links in each direction: to two followers, and to the consumer.
@@ -64,7 +68,7 @@ aspects:
           max: 12
           by: ${params.by}
           stabilization_window: ${params.hold}
-          lasts: '${params.calm + params.calm + params.calm + (params.day == "wave" ? params.ramp + params.ramp : 0s)}'
+          lasts: '${params.calm + params.calm + params.calm + (params.day == "wave" ? params.ramp + params.ramp : params.calm)}'
         id: followed
         title: Start and remove brokers as they are wanted
         timeout: 25m

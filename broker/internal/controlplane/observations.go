@@ -29,6 +29,7 @@ func (term *controllerTerm) world() placement.World {
 // worldWithoutSizes has the image, the disks and the unreachable nodes.
 func (term *controllerTerm) worldWithoutSizes() placement.World {
 	w := placement.World{Image: term.plane.Image(), Disk: map[model.NodeID]placement.Disk{}}
+	w.IsSaturated = term.anyReports(isThrottling)
 	w.Unreachable = map[model.NodeID]bool{}
 	for id, n := range w.Image.Nodes {
 		if n.IsUnreachable {

@@ -43,7 +43,7 @@
 //	goal_light_traffic.go light traffic chooses among the copies
 //	goal_heirs.go a failed node's leaders go to many others
 //	overlap.go    how much each two nodes have in common
-//	sources.go    the copies of a plan are read from all leaders alike
+//	sources.go    a saturated cluster copies from all leaders alike
 //	balancer.go   one pass over the goals, and what they work with
 //	worth.go      whether a goal achieves enough to begin a plan
 //	limits.go     what a finished goal leaves to those below it

@@ -56,7 +56,9 @@ func (b *balancer) bookOverlap(n *node, others []model.NodeID, stake float64) {
 // shift moves a replica, and keeps the overlap and the sources up to date.
 func (b *balancer) shift(p *part, from, to *node) {
 	b.bookOverlap(from, p.replicas, -b.stake(p))
-	b.sources.book(step{p, from, to, true})
+	if b.world.IsSaturated {
+		b.sources.book(step{p, from, to, true})
+	}
 	b.place(p, from.ID, to.ID)
 	b.bookOverlap(to, p.replicas, b.stake(p))
 }

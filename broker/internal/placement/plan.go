@@ -33,6 +33,8 @@ type World struct {
 	// Avoid are nodes that failed to take a partition of late. They get it only where no
 	// other node can.
 	Avoid map[model.Partition][]model.NodeID
+	// IsSaturated says that a node holds its producers back. A plan then gives up a little width to end sooner.
+	IsSaturated bool
 	// Foreign is what only a cluster that is not Ister has.
 	Foreign Foreign
 }

@@ -5,8 +5,8 @@ import (
 	"github.com/ister-mq/ister/broker/internal/placement/tuning"
 )
 
-// sources has the bytes that the copies of one pass read from each leader. Beside clients, a plan lasts as long as its
-// busiest source needs, and until then the producers of a saturated cluster wait for that one node.
+// sources has the bytes that the copies of one pass read from each leader. The producers of a saturated cluster wait
+// until the busiest source has sent its last copy.
 //
 // Each pass begins anew, since the last one has to do what the next plan would.
 type sources struct {

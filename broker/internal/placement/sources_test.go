@@ -12,7 +12,7 @@ import (
 )
 
 // A copy is read from the leader, so a join beside clients lasts as long as the busiest source needs.
-func TestJoinsCopyFromAllLeadersAlike(t *testing.T) {
+func TestSaturatedJoinsCopyFromAllLeadersAlike(t *testing.T) {
 	for seed := range int64(60) {
 		r := rand.New(rand.NewSource(seed))
 		s := newStage(t)
@@ -20,6 +20,7 @@ func TestJoinsCopyFromAllLeadersAlike(t *testing.T) {
 		for i := range old + 1 + r.Intn(old) {
 			s.node(model.NodeID(i+1), func(*metadata.Node) {})
 		}
+		s.world.IsSaturated = true
 		s.world.Traffic = map[model.Partition]Traffic{}
 		admitted := make([]float64, old) // Saturated leaders do not admit the same.
 		for i := range admitted {
@@ -32,13 +33,11 @@ func TestJoinsCopyFromAllLeadersAlike(t *testing.T) {
 			s.world.Traffic[id] = Traffic{Written: rate, Read: rate}
 			s.world.Bytes[id] = 1<<20 + r.Int63n(1<<18)
 		}
-		plan, err := Rebalance(s.world, Options{})
-		if err != nil {
-			t.Fatal(err)
-		}
+		before := s.world.Image
+		plan := s.rebalanced(Options{})
 		sent := map[model.NodeID]int64{}
 		for _, m := range plan.Moves {
-			p := s.world.Image.Partition(m.Partition)
+			p := before.Partition(m.Partition)
 			for _, id := range m.To {
 				if !model.HasNode(p.Replicas, id) {
 					sent[p.Leader] += s.world.Bytes[p.ID]
@@ -49,6 +48,9 @@ func TestJoinsCopyFromAllLeadersAlike(t *testing.T) {
 		times := float64(most) * float64(old) / float64(plan.BytesMoved)
 		if times > 1.25 {
 			t.Errorf("seed %d: one of %d leaders sends %.2f times the mean", seed, old, times)
+		}
+		if again := s.rebalanced(Options{}); !again.Empty() {
+			t.Errorf("seed %d: a repeat has %d moves", seed, len(again.Moves))
 		}
 	}
 }

@@ -136,7 +136,7 @@ func (b *balancer) rate(st step, g *gauge, gain float64) float64 {
 	if st.isCopy {
 		add(b.widening(st) * b.stake(st.p) / b.meanStake)
 	}
-	if b.of[trafficOut].matters() {
+	if b.world.IsSaturated {
 		add(tuning.SideWeight * b.sources.relief(st) * gain / g.grain)
 	}
 	// A preferred leader returns by itself. Any other leadership that the node got instead would then be too much.

@@ -46,13 +46,12 @@ func owesShares(im *metadata.Image) bool {
 
 // gatherWait is how long it pays to wait for further brokers.
 func (term *controllerTerm) gatherWait() time.Duration {
-	isSaturated := term.anyReports(isThrottling) // not for a flood that has just ended
 	wish := term.wish.Load()
-	haveAllCome := wish != nil && wish.IsMet()
+	haveAllCome := wish != nil && wish.IsMetBy(term.plane.Image())
 	switch {
-	case isSaturated && !haveAllCome:
+	case !haveAllCome && term.anyReports(isThrottling): // not for a flood that has just ended
 		return operation.GatherWaitSaturated
-	case isSaturated || len(term.waitingNodes(time.Now())) > 0:
+	case len(term.waitingNodes(time.Now())) > 0:
 		return operation.GatherWait
 	}
 	return 0

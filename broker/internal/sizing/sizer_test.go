@@ -105,6 +105,16 @@ func TestAStepRaisesTheNumberOnceAndItsLeadTimeKnowsTheOverload(t *testing.T) {
 	}
 }
 
+func TestAWishIsMetByJustItsBrokers(t *testing.T) {
+	c := settledAt(t, 3, 3.3)
+	for id := model.NodeID(4); id <= 7; id++ {
+		c.edit(id, func(n *metadata.Node) { n.State = metadata.NodeJoining })
+		if isMet := c.wish.IsMetBy(c.image); isMet != (id == 6) {
+			t.Errorf("%d brokers meet a wish for %d: %t", id, c.wish.Brokers, isMet)
+		}
+	}
+}
+
 func TestBrokersHaveTheirShareBeforeARampNeedsThem(t *testing.T) {
 	c := settledAt(t, 3, 0.9)
 	c.isFollowed = true

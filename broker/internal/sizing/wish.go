@@ -7,8 +7,10 @@ import (
 	"time"
 
 	"github.com/ister-mq/ister/broker/internal/clientload"
+	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/internal/leaf/plural"
+	"github.com/ister-mq/ister/internal/leaf/xslices"
 )
 
 // Reason says what decides the number.
@@ -44,8 +46,11 @@ type Wish struct {
 // Present counts the members that are not leaving.
 func (w Wish) Present() int { return len(w.members.staying) }
 
-// IsMet reports that the load asks for just the brokers that are present.
-func (w Wish) IsMet() bool { return w.Brokers == w.Present() && (w.Reason == Load || w.Reason == LoadAhead) }
+// IsMetBy reports that the load asks for just the brokers of an image, which may be newer than the wish.
+func (w Wish) IsMetBy(im *metadata.Image) bool {
+	isForLoad := w.Reason == Load || w.Reason == LoadAhead
+	return isForLoad && w.Brokers == xslices.Count(im.SortedNodes(), (*metadata.Node).Stays)
+}
 
 // AddRacks has the rack of each broker that is missing.
 func (w Wish) AddRacks() []string { return w.members.racksToAdd(w.Brokers) }

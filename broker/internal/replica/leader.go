@@ -193,13 +193,13 @@ func (r *Replica) LeaderFetch(f FetchFrom, now time.Time) (FetchData, error) {
 	if err := r.judgeFetch(f); err != nil {
 		return FetchData{}, err
 	}
-	d := FetchData{
-		LeaderEpoch: f.LeaderEpoch, From: f.Offset, FromEpoch: f.LastFetchedEpoch, LogStart: r.log.LogStart(),
-	}
-	verdict, divergence := replication.Judge(r.log, f.Offset, f.LastFetchedEpoch)
-	if verdict == replication.Diverges && divergence.Epoch == model.NoEpoch && f.Offset == r.log.LogStart() {
-		verdict, divergence = f.judgeByStore(divergence)
-	}
+	return r.answerFetch(r.log, f, now)
+}
+
+// answerFetch answers a fetch that was not refused. own is the replica's log, which a test can change between reads.
+func (r *Replica) answerFetch(own replication.Epochs, f FetchFrom, now time.Time) (FetchData, error) {
+	verdict, divergence, start := r.judgeLog(own, f)
+	d := FetchData{LeaderEpoch: f.LeaderEpoch, From: f.Offset, FromEpoch: f.LastFetchedEpoch, LogStart: start}
 	if f.Offset < f.SkipTo && f.SkipTo <= r.log.LogEnd() {
 		verdict, d.LogStart = replication.TooOld, max(d.LogStart, f.SkipTo)
 	}
@@ -216,7 +216,6 @@ func (r *Replica) LeaderFetch(f FetchFrom, now time.Time) (FetchData, error) {
 	case replication.Prefix:
 		d.HighWatermarkChanged = r.leader.Fetched(f.Node, f.NodeEpoch, f.Offset, now)
 		r.leader.Starts(f.Node, f.LogStart, f.KeepsOwnStart)
-		d.LogStart = r.StartFor(f.Offset)
 		if f.Offset < r.log.LogEnd() && f.MaxBytes > 0 {
 			var err error
 			if d.Batches, err = r.log.Read(f.Offset, f.MaxBytes, r.log.LogEnd(), true); err != nil {
@@ -227,6 +226,29 @@ func (r *Replica) LeaderFetch(f FetchFrom, now time.Time) (FetchData, error) {
 	}
 	d.HighWatermark = r.leader.HighWatermark()
 	return d, nil
+}
+
+// judgeLog compares a follower's log with the own one, and returns the log start to tell it. All results hold for the
+// same log start. A deletion runs without the caller's lock, and a verdict from one start with another start in the
+// answer would restart the follower below its high watermark, or without its producers. So the comparison is repeated
+// if the start has moved, which it does at most twice while the caller holds the lock.
+func (r *Replica) judgeLog(
+	own replication.Epochs, f FetchFrom,
+) (replication.Verdict, replication.Divergence, model.Offset) {
+	for {
+		start := own.LogStart()
+		verdict, divergence := replication.Judge(own, f.Offset, f.LastFetchedEpoch)
+		if verdict == replication.Diverges && divergence.Epoch == model.NoEpoch && f.Offset == start {
+			verdict, divergence = f.judgeByStore(divergence)
+		}
+		told := start
+		if verdict == replication.Prefix {
+			told = r.StartFor(f.Offset)
+		}
+		if own.LogStart() == start {
+			return verdict, divergence, told
+		}
+	}
 }
 
 func (r *Replica) judgeFetch(f FetchFrom) error {

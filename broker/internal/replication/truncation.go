@@ -33,9 +33,11 @@ type Divergence struct {
 }
 
 // Judge compares a follower's log, which ends at end with a record of epoch last
-// (NoEpoch when it is empty), with the leader's log.
+// (NoEpoch when it is empty), with the leader's log. The verdict holds only if the leader's
+// log start has not moved meanwhile.
 func Judge(leader Epochs, end model.Offset, last model.LeaderEpoch) (Verdict, Divergence) {
-	if end < leader.LogStart() {
+	start := leader.LogStart()
+	if end < start {
 		return TooOld, Divergence{}
 	}
 	if last == model.NoEpoch {
@@ -46,7 +48,7 @@ func Judge(leader Epochs, end model.Offset, last model.LeaderEpoch) (Verdict, Di
 		return Prefix, Divergence{}
 	}
 	found, foundEnd := leader.EndOffsetFor(last)
-	if start := leader.LogStart(); found == model.NoEpoch || foundEnd <= start && last < leader.EpochAt(start) {
+	if found == model.NoEpoch || foundEnd <= start && last < leader.EpochAt(start) {
 		// All that the leader kept is of later epochs than what the follower holds, so
 		// they share at most what the leader has deleted. Not even that can be compared:
 		// a follower that kept it could show it to readers when it leads.

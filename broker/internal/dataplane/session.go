@@ -418,12 +418,13 @@ func (s *session) addCalm(response *peer.FetchResponse) {
 			l.mu.Unlock()
 			continue
 		}
-		if l.replica.LogStart() > f.position.Offset {
+		start := l.replica.StartFor(f.position.Offset) // It is read once, since a change deletes without mu.
+		if start > f.position.Offset {
 			s.mark(f, true) // it starts anew, for which it needs more than this answer has
 			l.mu.Unlock()
 			continue
 		}
-		f.sentHigh, f.sentStart = l.replica.HighWatermark(), l.replica.StartFor(f.position.Offset)
+		f.sentHigh, f.sentStart = l.replica.HighWatermark(), start
 		l.mu.Unlock()
 		response.Partitions = append(response.Partitions, peer.FetchResult{
 			Partition: l.id, LeaderEpoch: f.position.LeaderEpoch, HighWatermark: f.sentHigh, LogStart: f.sentStart,

@@ -107,9 +107,12 @@ func (nt *Tiering) agreeOnStarts(im *metadata.Image, self model.NodeID, due map[
 	parallel.Each(openParallel, len(locals), func(i int) {
 		l := locals[i]
 		log, _ := l.committed()
-		isDone[i] = log != nil && !isOpen[l.id]
 		// The leader's own log start matters if tiering is on again and the remote log (the head) begins earlier.
 		latest := max(starts[l.id], l.startToShare())
+		// Tiering may have come on since im. A follower that has no head yet then takes over the start up to which this
+		// leader has freed its disk, and answers with it. The newest head knows that the store has those records.
+		latest, isKnown := tiering.StartToShare(latest, l.head(), false)
+		isDone[i] = log != nil && !isOpen[l.id] && isKnown
 		isBehind := log != nil && latest > earliest(log.LogStart(), l.head())
 		if (isBehind || l.isAheadAt(latest)) && nt.host.DeleteBefore(l.id, due[l].epoch, latest) != nil {
 			isDone[i] = false

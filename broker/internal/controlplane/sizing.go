@@ -61,7 +61,7 @@ func (term *controllerTerm) size(ctx context.Context) {
 		wish := sizer.Decide(reading, &memory)
 		p.demands.merge(memory.Since(reading.Now), reading.Now)
 		term.brokersNeeded.Store(int32(sizer.Needed()))
-		if before := term.wish.Swap(&wish); before != nil && before.Brokers != wish.Brokers && wish.Reason != sizing.Hold {
+		if before := term.wish.Swap(&wish); before != nil && before.Brokers != wish.Brokers {
 			p.log.Info("wanted number of brokers changed",
 				"brokers", wish.Brokers, "reason", string(wish.Reason)+": "+wish.Detail())
 		}

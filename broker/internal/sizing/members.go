@@ -97,6 +97,9 @@ func (m *members) least(voters int) (int, Reason) {
 	return m.sizeFrom(max(1, m.widest.replicas)), ReplicationFactor
 }
 
+// most is the largest size that is asked for.
+func (m *members) most() int { return min(growthMax*len(m.staying), brokersMax) }
+
 // racksToAdd names the smallest rack for each broker that is missing to a size.
 func (m *members) racksToAdd(size int) (racks []string) {
 	if size <= len(m.staying) || len(m.racks) == 0 {

@@ -39,12 +39,14 @@ func (r *round) explain(w *Wish) {
 	target := r.policy.Target
 	least, leastReason := r.members.least(r.Voters)
 	isMissing := w.Brokers > len(r.members.staying)
-	isUnrelieved := w.fit.load.highest() >= target && !r.members.isChanging && r.forecasts != nil && r.forecasts.heaviestName != ""
+	mayRise := !r.members.isChanging && !r.overload.isImminent && w.Brokers < r.members.most()
+	isUnrelieved := w.fit.load.highest() >= target && mayRise && r.forecasts != nil && r.forecasts.heaviestName != ""
 	isForDisks := w.fit.fill/fillMax > w.fit.load.highest()/target &&
 		w.fit.fill*float64(w.Brokers) >= r.leaveBound()*fillMax*float64(w.Brokers-1)
 	mayBeFewer := r.members.sizeFor(r.ahead, r.leaveBound()*target) < w.Brokers
 	hasFallen := r.ahead.highest() < leaveBelow*r.hold.highest().highest()
-	isHeld := w.Brokers > r.needed || mayBeFewer && !isForDisks && (hasFallen || !r.mayFall && !isMissing)
+	arePresentTooFew := isMissing && r.members.sizeFor(r.ahead, target) > len(r.members.staying)
+	isHeld := mayBeFewer && !isForDisks && !arePresentTooFew && (hasFallen || !r.mayFall && !isMissing)
 	switch {
 	case isUnrelieved:
 		w.Reason, w.subject = PartitionHot, r.forecasts.heaviestName

@@ -28,7 +28,7 @@ func (m *members) nextSize(size int) int { return m.sizeFrom(size + max(1, size/
 // too few, it returns the fewest that bring about as much relief as any.
 func (f *forecasts) grown(from int, d Demand, target float64) fit {
 	m := f.members
-	most := max(from, min(growthMax*len(m.staying), brokersMax))
+	most := max(from, m.most())
 	alone := d.times(f.heaviest).highest()
 	if f.isHot && indivisibleTimes*alone >= target {
 		if rest := m.sizeFor(d.minus(d.times(f.hot)), target); rest > from {

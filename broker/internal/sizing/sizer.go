@@ -21,8 +21,11 @@ type Policy struct {
 // Sizer decides for one term of a controller. It is owned by one goroutine.
 type Sizer struct {
 	policy Policy
-	// needed is the number that the load has asked for. The wish is higher while brokers that somebody added are held.
+	// needed is the number that the load has asked for.
 	needed int
+	// kept counts the present brokers that have not been found to be too many. So those that somebody has added leave by
+	// the same rules, and are not asked for again if somebody removes them.
+	kept int
 	// crest is the highest calm level of demand since needed last rose. A new controller takes it from the
 	// memory. Without one, it is infinite until the first rise.
 	crest float64
@@ -83,6 +86,9 @@ func (s *Sizer) Decide(reading Reading, memory *Memory) Wish {
 	r.expect(memory)
 
 	r.obstacle, r.obstacleDetail = r.findObstacle()
+	if r.obstacle != "" { // A fall that nobody has followed yet is taken back.
+		s.kept = len(s.members.staying)
+	}
 	sound := min(r.Now.Sub(s.previous), s.policy.Hold/2)
 	if r.obstacle != "" || s.previous.IsZero() {
 		sound = 0
@@ -98,16 +104,13 @@ func (s *Sizer) Decide(reading Reading, memory *Memory) Wish {
 
 	r.mayFall = r.obstacle == "" && !s.members.isChanging && s.hold.isOver(s.policy.Hold)
 	chosen := r.choose(memory)
-	if chosen.size != s.needed && s.forecasts != nil && r.Now.Sub(s.forecasts.at) > forecastFresh {
+	if chosen.size != s.number() && s.forecasts != nil && r.Now.Sub(s.forecasts.at) > forecastFresh {
 		s.forecasts = nil
 		chosen = r.choose(memory)
 	}
-	r.setNeeded(chosen.size)
+	r.setNumber(chosen.size)
 
-	wish := Wish{Brokers: s.needed, Policy: s.policy, members: s.members, fit: chosen}
-	if !s.hold.isOver(s.policy.Hold) {
-		wish.Brokers = max(s.needed, len(s.members.staying))
-	}
+	wish := Wish{Brokers: s.number(), Policy: s.policy, members: s.members, fit: chosen}
 	if r.usage.cost[linkIn] > 0 {
 		// Brokers that are asked for late meet a load above the target, which leaves less to spare.
 		load := max(s.policy.Target, r.level[linkOut]/float64(max(1, r.usage.loaded)))
@@ -117,18 +120,22 @@ func (s *Sizer) Decide(reading Reading, memory *Memory) Wish {
 	return wish
 }
 
-func (r *round) setNeeded(size int) {
+func (s *Sizer) number() int { return max(s.needed, s.kept) }
+
+func (r *round) setNumber(size int) {
+	r.kept = min(r.kept, size)
 	switch {
 	case size < r.needed:
+		r.needed = size
 		r.asked = time.Time{} // Nobody has started them.
-	case size > r.needed:
+	case size > r.number():
+		r.needed = size
 		r.crest = 0
 		r.workCost.noteRise(r.members)
 		if size > len(r.Image.Nodes) && r.asked.IsZero() {
 			r.asked = r.Now
 		}
 	}
-	r.needed = size
 }
 
 func (r *round) followMembers(memory *Memory) {
@@ -139,7 +146,9 @@ func (r *round) followMembers(memory *Memory) {
 	r.members = membersOf(r.Image, &r.topics)
 	present := len(r.members.staying)
 	r.needed = cmp.Or(r.needed, present)
-	if before != nil && present > len(before.staying) {
+	r.kept = min(r.kept, present)
+	if before == nil || present > len(before.staying) {
+		r.kept = present
 		r.hold.restart()
 	}
 	isActive := func(n *metadata.Node) bool { return n.State == metadata.NodeActive }
@@ -241,7 +250,7 @@ func (r *round) joinFor(size int) join {
 // choose returns the size that is needed now.
 func (r *round) choose(memory *Memory) fit {
 	least, _ := r.members.least(r.Voters)
-	size, target := max(r.needed, least), r.policy.Target
+	size, target := max(r.number(), least), r.policy.Target
 	if !r.isKnown {
 		return fit{size: size}
 	}
@@ -253,7 +262,7 @@ func (r *round) choose(memory *Memory) fit {
 	if chosen.pressure(target) >= riseFrom && !r.overload.isImminent {
 		chosen = r.forecast().grown(size, r.ahead, target)
 	}
-	if !r.mayFall || chosen.size > r.needed {
+	if !r.mayFall || chosen.size > r.number() {
 		return chosen
 	}
 	// A broker that would be wanted again within a hold time stays.

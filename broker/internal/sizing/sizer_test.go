@@ -220,6 +220,52 @@ func TestABrokerThatSomebodyAddsStaysForTheHoldTime(t *testing.T) {
 	}
 }
 
+func TestNoBrokerIsOfferedForRemovalDuringItsJoinOrAFault(t *testing.T) {
+	c := settledAt(t, 3, 0.5)
+	c.edit(4, func(n *metadata.Node) { n.State, n.Goal = metadata.NodeActive, metadata.GoalShare })
+	c.pass(10 * time.Minute)
+	c.expect(4, Hold)
+	c.edit(4, func(n *metadata.Node) { n.Goal = metadata.GoalLeave })
+	c.tick(Interval)
+	c.expect(3, ReplicationFactor)
+	c.edit(4, func(n *metadata.Node) { n.Goal = metadata.GoalShare })
+	c.pass(10 * time.Minute)
+	c.endShares()
+	c.pass(time.Minute)
+	c.expect(3, ReplicationFactor)
+	c.setDown(1, true) // Nobody has removed the fourth yet.
+	c.tick(Interval)
+	c.expect(4, Fault)
+	c.setDown(1, false)
+	c.tick(Interval)
+	c.expect(3, ReplicationFactor)
+}
+
+func TestBrokersThatTheLoadLacksHaveThatReason(t *testing.T) {
+	c := settledAt(t, 3, 1.5)
+	for id := range c.image.Nodes {
+		c.linkError[id] = -0.99 // A wrong capacity asks for more than the bound on growth.
+	}
+	c.brokers = nil
+	c.pass(time.Minute)
+	c.expect(3*growthMax, Load)
+
+	c = settledAt(t, 3, 1.5)
+	c.offer(3.3)
+	for range time.Minute / Interval {
+		c.tick(Interval)
+		if c.wish.Reason == PartitionHot {
+			t.Fatal("an even step has the reason", c.wish.Detail())
+		}
+	}
+	c.offer(2)
+	c.pass(time.Minute)
+	c.expect(6, Load)
+	c.offer(1)
+	c.pass(45 * time.Second)
+	c.expect(6, Hold)
+}
+
 func TestANoisyLookAddsNoBrokerButAChangeDoes(t *testing.T) {
 	for times, want := range map[float64]int{1.3: 3, 2: 4} {
 		c := settledAt(t, 3, 1.65)

@@ -31,6 +31,9 @@ type Check struct {
 	// widths are how many offsets the first part that differs has, by the place of the
 	// difference in result.Problems.
 	widths map[int]int64
+	// parts is how many checksums a question asks for. Each costs a replica a search and a read of its own, and nearly
+	// all replicas agree. So it is 1 until a difference has been seen, and then SumsMax.
+	parts  int64
 	starts int
 	stale  bool
 }
@@ -39,7 +42,10 @@ type Check struct {
 // Offsets below from have been compared before. A log of more than bytesMax is
 // compared in parts, unless it is compacted: the topic says so, or a replica is.
 func Begin(p *metadata.Partition, compacted bool, extents map[model.NodeID]Extent, from model.Offset, bytesMax int64) *Check {
-	c := &Check{partition: p, refining: -1, widths: map[int]int64{}, result: Result{Partition: p.ID, Leader: p.Leader, ByKey: compacted}}
+	c := &Check{
+		partition: p, refining: -1, widths: map[int]int64{}, parts: 1,
+		result: Result{Partition: p.ID, Leader: p.Leader, ByKey: compacted},
+	}
 	leader, led := extents[p.Leader]
 	led = led && leader.Fault == ""
 	from, to := max(from, leader.Start), leader.HighWatermark
@@ -104,7 +110,7 @@ func (c *Check) ask(from, to model.Offset) {
 	c.question = nil
 	// A replica that has no other to be compared with is read all the same, since that finds damage.
 	if from < to && len(c.compared) > 0 {
-		step := (int64(to-from) + SumsMax - 1) / SumsMax
+		step := (int64(to-from) + c.parts - 1) / c.parts
 		c.question = &Question{Partition: c.partition.ID, From: from, To: to, Step: step, ByKey: c.result.ByKey}
 	}
 }
@@ -190,6 +196,10 @@ func (c *Check) compare(q Question, answers map[model.NodeID]Answer) {
 		from, to, differs := c.difference(q, answers, id)
 		switch {
 		case !differs:
+		case c.parts == 1:
+			c.parts = SumsMax
+			c.ask(q.From, q.To)
+			return
 		case c.refining < 0:
 			c.widths[len(c.result.Problems)] = q.Step
 			c.result.Problems = append(c.result.Problems, Problem{Code: ReplicasDiffer, Node: id, From: from, To: to, Remedy: c.remedy(id)})

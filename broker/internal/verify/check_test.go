@@ -73,6 +73,16 @@ func TestEqualReplicasAgree(t *testing.T) {
 	}
 }
 
+func TestEqualReplicasTakeOneChecksumEach(t *testing.T) {
+	c := written(100_000)
+	check := Begin(partition(), false, c.extents(), 0, 1<<40)
+	first := *check.Question()
+	check.Take(c.answer(first, check.Asked()))
+	if first.Sums() != 1 || first.To != 100_000 || check.Question() != nil {
+		t.Fatalf("got the questions %+v and %+v, expected one for one checksum of everything", first, check.Question())
+	}
+}
+
 // Each replica that differs is named, with the first offset at which it does, also
 // when that is the leader.
 func TestDifferencesAreFoundToTheOffset(t *testing.T) {

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"bufio"
 	"bytes"
 	"cmp"
 	"context"
@@ -113,7 +114,10 @@ func (c *call) consume(o consumeOptions) error {
 	if o.group != "" {
 		c.announceKafkaChange() // It commits offsets.
 	}
-	p := &printer{left: o.count, decoder: decoder, print: c.recordPrinter(formatter, strings.Contains(o.format, "%d"))}
+	p := &printer{
+		left: o.count, decoder: decoder, format: c.recordFormat(formatter, strings.Contains(o.format, "%d")),
+		out: bufio.NewWriterSize(c.stdout, pipeAtomicBytes), commits: o.group != "",
+	}
 	polling, stop := context.WithCancelCause(c.command.Context())
 	defer stop(nil)
 	if o.untilEnd {
@@ -127,13 +131,14 @@ func (c *call) consume(o consumeOptions) error {
 	return err
 }
 
-// recordPrinter writes a record in the layout of --format, or as JSON.
-func (c *call) recordPrinter(
+// recordFormat gives a record in the layout of --format, or as JSON. The bytes are valid until the next record.
+func (c *call) recordFormat(
 	formatter *kgo.RecordFormatter, showsTime bool,
-) func(*kgo.Record, [2]*records.Decoded) error {
+) func(*kgo.Record, [2]*records.Decoded) ([]byte, error) {
 	if c.output == formatTable {
 		hasWarned := false
-		return func(r *kgo.Record, decoded [2]*records.Decoded) error {
+		var line []byte
+		return func(r *kgo.Record, decoded [2]*records.Decoded) ([]byte, error) {
 			if at, note := records.TimeOf(r); showsTime && note != "" {
 				r.Timestamp = at
 				if !hasWarned {
@@ -142,20 +147,17 @@ func (c *call) recordPrinter(
 				}
 				hasWarned = true
 			}
-			_, err := c.stdout.Write(formatter.AppendRecord(nil, withJSON(r, decoded)))
-			return err
+			line = formatter.AppendRecord(line[:0], withJSON(r, decoded))
+			return line, nil
 		}
 	}
 	var line bytes.Buffer
 	encoder := json.NewEncoder(&line)
 	encoder.SetEscapeHTML(false)
-	return func(r *kgo.Record, decoded [2]*records.Decoded) error {
+	return func(r *kgo.Record, decoded [2]*records.Decoded) ([]byte, error) {
 		line.Reset()
-		if err := encoder.Encode(consumedOf(r).with(decoded[0], decoded[1])); err != nil {
-			return err
-		}
-		_, err := c.stdout.Write(text.JSON(line.Bytes()))
-		return err
+		err := encoder.Encode(consumedOf(r).with(decoded[0], decoded[1]))
+		return text.JSON(line.Bytes()), err
 	}
 }
 
@@ -173,6 +175,7 @@ func (c *call) consumeUntilEnd(
 	if err != nil {
 		return err
 	}
+	present.Flush = p.flush
 	err = present.Each(ctx, patience, func(r *kgo.Record) error { return p.take(ctx, r) })
 	switch {
 	case errors.Is(err, errCounted):
@@ -291,8 +294,36 @@ var errCounted = errors.New("enough records were printed")
 // printer decodes, prints and counts records.
 type printer struct {
 	decoder *recordDecoder
-	print   func(*kgo.Record, [2]*records.Decoded) error
-	left    int // records still to print; 0: no bound
+	format  func(*kgo.Record, [2]*records.Decoded) ([]byte, error)
+	out     *bufio.Writer // It is flushed before each wait for records.
+	left    int           // records still to print; 0: no bound
+	// commits says that a record's offset may be committed once it has been taken. It is then written at once.
+	commits bool
+}
+
+// pipeAtomicBytes is the longest write to a pipe that Linux does not mix with the writes of other processes.
+const pipeAtomicBytes = 4096
+
+// print splits no record between two writes.
+func (p *printer) print(r *kgo.Record, decoded [2]*records.Decoded) error {
+	line, err := p.format(r, decoded)
+	if err == nil && len(line) > p.out.Available() {
+		err = p.out.Flush()
+	}
+	if err == nil {
+		_, err = p.out.Write(line)
+	}
+	if err == nil && p.commits {
+		err = p.out.Flush()
+	}
+	return err
+}
+
+func (p *printer) flush() error {
+	if err := p.out.Flush(); err != nil {
+		return fmt.Errorf("write the result: %w", err)
+	}
+	return nil
 }
 
 // take prints a record. After the last one that is wanted, it returns errCounted.
@@ -322,6 +353,7 @@ func (p *printer) poll(ctx context.Context, kafka *kgo.Client) error {
 				}
 			}
 		}
+		err = cmp.Or(p.flush(), err)
 		if errors.Is(err, errCounted) {
 			return nil
 		}

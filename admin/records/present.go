@@ -15,6 +15,9 @@ import (
 
 // Present is the offsets that a topic held at one moment, up to the high watermarks.
 type Present struct {
+	// Flush is Reader.Flush for Each.
+	Flush func() error
+
 	kafka *kgo.Client
 	spans []span
 	// unknown is Page.Unknown.
@@ -60,7 +63,7 @@ func (p Present) Each(ctx context.Context, patience time.Duration, take func(*kg
 		s.End = s.highWatermark
 		cursors, byPartition[s.Partition] = append(cursors, &s.Cursor), &s
 	}
-	err := Reader{Client: p.kafka, Patience: patience}.ToEnd(ctx, cursors, func(r *kgo.Record) error {
+	err := Reader{Client: p.kafka, Patience: patience, Flush: p.Flush}.ToEnd(ctx, cursors, func(r *kgo.Record) error {
 		if byPartition[r.Partition].isTooOld(r) {
 			return nil
 		}

@@ -56,6 +56,8 @@ type Reader struct {
 	Uncommitted bool
 	// Patience is how long all positions may stand still. With 0, only the context ends the wait.
 	Patience time.Duration
+	// Flush, unless nil, is called when take has had the records of a response, before ToEnd waits for more or returns.
+	Flush func() error
 }
 
 // reading is the state of one ToEnd. Requests run in goroutines of their own, on copies of the cursors, so that a
@@ -74,7 +76,7 @@ type reading struct {
 
 // ToEnd gives take the records of each cursor, in the order of their partition, until every position is at its end.
 // It follows changes of leaders, and waits for open transactions. It goes on after records that were deleted
-// meanwhile, and notes them in DeletedBefore. The error is that of take, or else an *UnreadError.
+// meanwhile, and notes them in DeletedBefore. The error is that of Flush or take, or else an *UnreadError.
 func (r Reader) ToEnd(ctx context.Context, cursors []*Cursor, take func(*kgo.Record) error) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -97,7 +99,11 @@ func (r Reader) ToEnd(ctx context.Context, cursors []*Cursor, take func(*kgo.Rec
 			got, failure := finish()
 			g.open = slices.DeleteFunc(g.open, (*Cursor).IsAtEnd)
 			g.ask(ctx) // The next records travel while these are taken.
-			if err := g.deliver(ctx, cursors, got, take); err != nil || failure != nil {
+			err := g.deliver(ctx, cursors, got, take)
+			if g.Flush != nil {
+				err = cmp.Or(g.Flush(), err)
+			}
+			if err != nil || failure != nil {
 				return cmp.Or(err, failure)
 			}
 		}

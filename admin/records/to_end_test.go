@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -154,5 +155,27 @@ func TestWhatCouldNotBeReadIsNoSuccess(t *testing.T) {
 	page, err := Read(t.Context(), options, Query{Topic: "t", Partition: 2, From: Earliest, Limit: 9})
 	if err != nil || page.Result().Extent != client.Unknown {
 		t.Errorf("a page before an open transaction: got %+v and %v", page.Result(), err)
+	}
+}
+
+// The second response comes only after a flush, so a reader that kept records back while it waits would never end.
+func TestAReadFlushesBeforeItWaits(t *testing.T) {
+	cluster, options := newCluster(t)
+	var isFlushed atomic.Bool
+	answerFetches(cluster, func(offset int64, p *kmsg.FetchResponseTopicPartition) bool {
+		if offset == 0 {
+			p.RecordBatches = rawkafka.Encode(rawkafka.NewBatch(kmsg.Record{Value: []byte("first")}))
+		}
+		return offset == 0 || !isFlushed.Load()
+	})
+	taken, flushed := 0, 0
+	reader := Reader{Client: connect(t, options), Patience: time.Minute, Flush: func() error {
+		flushed = taken
+		isFlushed.Store(taken > 0)
+		return nil
+	}}
+	err := reader.ToEnd(t.Context(), stableCursors()[:1], func(*kgo.Record) error { taken++; return nil })
+	if err != nil || flushed != 3 {
+		t.Errorf("got %d flushed records and %v, expected 3", flushed, err)
 	}
 }

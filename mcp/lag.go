@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"sync"
 	"time"
 
 	"google.golang.org/protobuf/types/known/wrapperspb"
@@ -21,10 +20,10 @@ const (
 	lagName = "groups_lag"
 	// lagRowsMax bounds the groups or partitions of a result: those with the most lag.
 	lagRowsMax = 20
-	// describersMax bounds the groups that are described at once.
-	describersMax = 8
 	// watchDefault is longer than the 5 s between the automatic commits of Kafka's clients.
 	watchDefault = int64(6)
+	// watchEvery is the time between two looks at a watched group.
+	watchEvery = time.Second
 	// transactionsMax bounds the open transactions that are looked at: the oldest.
 	transactionsMax = 20
 )
@@ -106,19 +105,14 @@ func (s *Server) lagOfAll(ctx context.Context) (*answer, error) {
 	if err != nil {
 		return nil, err
 	}
-	rows, turns := make([]groupLag, len(listed.GetGroups())), make(chan struct{}, describersMax)
-	var describers sync.WaitGroup
+	described, errs := ops.DescribeEach(ctx, s.admin, listed.GetGroups())
+	rows := make([]groupLag, len(described))
 	for i, g := range listed.GetGroups() {
-		turns <- struct{}{}
-		describers.Go(func() {
-			defer func() { <-turns }()
-			rows[i] = groupLag{GroupID: g.GetGroupId(), State: g.GetState()} // The call for this group says why.
-			if described, err := s.group(ctx, g.GetGroupId()); err == nil {
-				rows[i] = lagOf(described)
-			}
-		})
+		rows[i] = groupLag{GroupID: g.GetGroupId(), State: g.GetState()} // The call for this group says why.
+		if errs[i] == nil {
+			rows[i] = lagOf(described[i])
+		}
 	}
-	describers.Wait()
 	slices.SortStableFunc(rows, func(a, b groupLag) int { return worstFirst(a.Lag, b.Lag) })
 	shown := rows[:min(len(rows), lagRowsMax)]
 	a := &answer{body: lagReport{Groups: shown, LeftOut: len(rows) - len(shown)}}
@@ -174,15 +168,34 @@ func (s *Server) watchGroup(ctx context.Context, id string, watch time.Duration)
 		return seen, err
 	}
 	setProgress(ctx, "Watching the group's offsets")
-	if err := sleep.For(ctx, watch); err != nil {
+	describeAgain := func() (*adminv1.Group, error) { return s.group(ctx, id) }
+	if err := seen.awaitVerdict(ctx, watch, describeAgain); err != nil {
 		return nil, err
 	}
-	if seen.after, err = s.group(ctx, id); err != nil {
-		return nil, err
-	}
-	seen.watched, seen.now = time.Since(seen.now), time.Now()
 	seen.open, seen.openErr = s.openSince(ctx, seen.now.Add(-seen.watched))
 	return seen, nil
+}
+
+// awaitVerdict looks at the group again until it keeps up, or the time is over. Any other verdict needs the whole time,
+// since a commit may be yet to come.
+func (w *watchedGroup) awaitVerdict(
+	ctx context.Context, watch time.Duration, describeAgain func() (*adminv1.Group, error),
+) error {
+	for began := w.now; ; {
+		if err := sleep.For(ctx, min(watchEvery, watch-w.watched)); err != nil {
+			return err
+		}
+		g, err := describeAgain()
+		w.watched, w.now = time.Since(began), time.Now()
+		isOver := w.watched >= watch
+		if err != nil && !isOver {
+			continue // The last look decides.
+		}
+		w.after = g
+		if isOver || w.keepsUp() {
+			return err
+		}
+	}
 }
 
 // openSince describes the transactions that have been open since a time.

@@ -31,6 +31,8 @@ type watchedGroup struct {
 	byPartition   map[string]position    // of before; made on first use
 }
 
+const codeKeepingUp = "KEEPING_UP"
+
 type position = *adminv1.GroupPosition
 
 // reasons explains the lag, with the gravest cause first.
@@ -70,6 +72,16 @@ func (w *watchedGroup) reasons() []lagReason {
 		})
 	}
 	return slices.Concat(out, w.standstills(), w.pace())
+}
+
+// keepsUp reports that the group has committed, in every partition, all that was there at the first moment, and that
+// nothing else is to be said of it.
+func (w *watchedGroup) keepsUp() bool {
+	hasOldLag := func(p position) bool {
+		return lags(p) && p.GetCommitted().GetValue() < w.earlier(p).GetLogEnd().GetValue()
+	}
+	isTrouble := func(r lagReason) bool { return r.Code != codeKeepingUp }
+	return !slices.ContainsFunc(w.after.GetPositions(), hasOldLag) && !slices.ContainsFunc(w.reasons(), isTrouble)
 }
 
 func isBeyondEnd(p position) bool {
@@ -172,7 +184,7 @@ func (w *watchedGroup) pace() []lagReason {
 	var r lagReason
 	switch {
 	case lag <= min(written, consumed):
-		return []lagReason{{Code: "KEEPING_UP", Message: rates + "; the lag is younger than " + w.window()}}
+		return []lagReason{{Code: codeKeepingUp, Message: rates + "; the lag is younger than " + w.window()}}
 	case lag < lagBefore:
 		left := time.Duration(float64(lag)/float64(lagBefore-lag)*seconds+1) * time.Second
 		r = lagReason{Code: "CATCHING_UP", Message: rates + "; at this pace it has caught up in " + left.String()}

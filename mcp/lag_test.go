@@ -1,9 +1,11 @@
 package mcp
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"google.golang.org/protobuf/types/known/timestamppb"
@@ -71,5 +73,34 @@ func TestReasonsForLag(t *testing.T) {
 		if strings.Join(codes, " ") != c.codes || !strings.Contains(fmt.Sprint(reasons), c.says) {
 			t.Errorf("expected %s with %q, got %v", c.codes, c.says, reasons)
 		}
+	}
+}
+
+func TestAWatchEndsEarlyOnlyForAGroupThatKeepsUp(t *testing.T) {
+	t.Parallel()
+	const watch, commitAfter = 6 * time.Second, 2 * time.Second
+	for name, c := range map[string]struct {
+		after *adminv1.Group
+		takes time.Duration
+	}{
+		"without lag":             {groupAt(9, 9, 50, 50), commitAfter},
+		"with new lag only":       {groupAt(20, 22, 60, 61), commitAfter},
+		"stalled":                 {groupAt(4, 9, 10, 50), watch},
+		"behind in one partition": {groupAt(900, 901, 40, 50), watch},
+		"too slow":                {groupAt(10, 900, 51, 900), watch},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			first, began := groupAt(4, 9, 10, 50), time.Now()
+			w := &watchedGroup{before: first, after: first, now: began}
+			err := w.awaitVerdict(t.Context(), watch, func() (*adminv1.Group, error) {
+				if time.Since(began) < commitAfter {
+					return nil, errors.New("the coordinator is moving")
+				}
+				return c.after, nil
+			})
+			if err != nil || w.watched != c.takes || w.after != c.after {
+				t.Errorf("%s: watched for %v (error: %v), expected %v", name, w.watched, err, c.takes)
+			}
+		})
 	}
 }

@@ -137,12 +137,13 @@ without a leader, or after a commit beyond the end of its log.`,
 			if err != nil {
 				return err
 			}
-			for _, g := range r.GetGroups() {
-				one, err := c.Groups.DescribeGroup(c.context, &adminv1.DescribeGroupRequest{GroupId: g.GetGroupId()})
-				if err != nil && !client.IsReason(err, "GROUP_NOT_FOUND") { // It may have expired since the list.
-					return err
+			described, errs := ops.DescribeEach(c.context, c.Client, r.GetGroups())
+			for i, g := range r.GetGroups() {
+				hasExpired := client.IsReason(errs[i], "GROUP_NOT_FOUND") // since the list
+				if errs[i] != nil && !hasExpired {
+					return errs[i]
 				}
-				g.Lag = one.GetGroup().GetLag()
+				g.Lag = described[i].GetLag()
 			}
 			return c.print(r, func(w io.Writer) {
 				t := newTable("GROUP", "STATE", "LAG")

@@ -9,6 +9,8 @@ import (
 	"strings"
 
 	"github.com/ister-mq/ister/admin/adminv1"
+	"github.com/ister-mq/ister/admin/client"
+	"github.com/ister-mq/ister/internal/leaf/parallel"
 	"github.com/ister-mq/ister/internal/leaf/plural"
 	"github.com/ister-mq/ister/internal/leaf/text"
 	"github.com/ister-mq/ister/internal/leaf/xslices"
@@ -46,6 +48,19 @@ var DescribeGroup = define(Op[GroupInput, *adminv1.DescribeGroupResponse]{
 			QuotedName(in.GroupID), g.GetState(), plural.Count(len(g.GetMembers()), "member"), lag)
 	},
 })
+
+// describersMax bounds the groups that are described at once.
+const describersMax = 8
+
+// DescribeEach describes listed groups, some at a time. A group is nil where its error is not.
+func DescribeEach(ctx context.Context, c *client.Client, listed []*adminv1.Group) ([]*adminv1.Group, []error) {
+	groups, errs := make([]*adminv1.Group, len(listed)), make([]error, len(listed))
+	parallel.Each(describersMax, len(listed), func(i int) {
+		r, err := DescribeGroup.Send(ctx, Cluster{Client: c}, GroupInput{GroupID: listed[i].GetGroupId()})
+		groups[i], errs[i] = r.GetGroup(), err
+	})
+	return groups, errs
+}
 
 // shownName is a name that a client has chosen, at a length that fits a plan.
 func shownName(name string) string { return abridge(text.Show(text.Decode(name)), 120) }

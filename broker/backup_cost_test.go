@@ -3,6 +3,7 @@ package broker
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"sync"
 	"testing"
@@ -16,6 +17,8 @@ import (
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/adminv1/adminv1connect"
 	"github.com/ister-mq/ister/admin/backup"
+	"github.com/ister-mq/ister/admin/records"
+	"github.com/ister-mq/ister/internal/leaf/userinput"
 )
 
 // requestCounts counts the requests of a Kafka client by their API.
@@ -98,5 +101,68 @@ func TestBackupOnlyFetchesForEachTopic(t *testing.T) {
 			}
 		}
 		counts.mu.Unlock()
+	}
+}
+
+// recordsIn has the partition, offset and key of each committed record of a topic.
+func (c *testCluster) recordsIn(kafka *kgo.Client, topic string) map[string]bool {
+	earliest := userinput.Position{Kind: userinput.AtEarliest}
+	present, err := records.Locate(c.context(), kafka, topic, records.AllPartitions, earliest)
+	c.mustNot(err)
+	got := map[string]bool{}
+	c.mustNot(present.Each(c.context(), 0, func(r *kgo.Record) error {
+		got[fmt.Sprint(r.Partition, r.Offset, r.Key)] = true
+		return nil
+	}))
+	return got
+}
+
+// The partitions are of all kinds: empty, short, longer than what is fetched ahead, and with aborted records.
+func TestBackupFetchesShortPartitionsTogether(t *testing.T) {
+	t.Parallel()
+	const partitions, longEvery = 60, 10
+	c := newTestCluster(t, 1)
+	manual, plain := kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression())
+	writer, aborter := c.client(manual, plain), c.client(manual, kgo.TransactionalID("aborter"))
+	_, err := kadm.NewClient(writer).CreateTopic(c.context(), partitions, 1, nil, "orders")
+	c.mustNot(err)
+	store, _ := newStore(t)
+	want := map[string]bool{} // partition, offset and key
+	for round := range 2 {
+		var kept, aborted []*kgo.Record
+		for p := range int32(partitions) {
+			for i := range p % 4 {
+				r := &kgo.Record{Topic: "orders", Partition: p, Key: fmt.Append(nil, round, p, i)}
+				if p%longEvery == 3 {
+					r.Value = make([]byte, 50<<10)
+				}
+				kept, aborted = append(kept, r), append(aborted, &kgo.Record{Topic: "orders", Partition: p})
+			}
+		}
+		c.mustNot(aborter.BeginTransaction())
+		c.mustNot(aborter.ProduceSync(c.context(), aborted...).FirstErr())
+		c.mustNot(aborter.EndTransaction(c.context(), kgo.TryAbort))
+		c.mustNot(writer.ProduceSync(c.context(), kept...).FirstErr())
+		for _, r := range kept {
+			want[fmt.Sprint(r.Partition, r.Offset, r.Key)] = true
+		}
+		c.recordsIn(writer, "orders") // This waits for the markers, which would otherwise take further fetches.
+		counts := &requestCounts{byAPI: map[kmsg.Key]int{}}
+		options := backup.Options{Admin: c.admin, Kafka: c.client(kgo.WithHooks(counts)), Store: store}
+		made, err := backup.Create(c.context(), options, []string{"orders"})
+		c.mustNot(err)
+		counts.mu.Lock()
+		fetches := counts.byAPI[kmsg.Fetch]
+		counts.mu.Unlock()
+		if round == 0 && fetches > partitions/2 { // The next backup also compares each partition with its chunks.
+			t.Errorf("%d fetches for %d partitions", fetches, partitions)
+		}
+		as := fmt.Sprint("restored", round)
+		what := backup.What{Topics: []string{"orders"}, As: "/default/" + as}
+		_, err = backup.Restore(c.context(), options, made.Manifest, what)
+		c.mustNot(err)
+		if got := c.recordsIn(writer, as); !maps.Equal(got, want) {
+			t.Errorf("round %d: the %d restored records are not the %d committed ones", round, len(got), len(want))
+		}
 	}
 }

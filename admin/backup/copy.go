@@ -67,6 +67,7 @@ type cluster struct {
 	acceptsKnownEnds bool
 	// fetchFrom is fetch, unless the cluster has no quorum.
 	fetchFrom fetcher
+	ahead     fetchedAhead
 	// unrested is the time that the last pieces of partitions took. The next partition rests for them, so that many
 	// small partitions are no harder on the brokers than a large one, and no backup ends with a rest.
 	unrested atomic.Int64
@@ -137,8 +138,10 @@ const (
 // effort is how much of the time since a fetch was sent can have been work. The rest was spent waiting, for the network
 // or a remote store, and is no reason to wait even longer.
 func (f fetched) effort(asked time.Time) time.Duration {
-	return min(time.Since(asked), requestCost+byteCost*time.Duration(len(f.records)))
+	return min(time.Since(asked), f.costMax())
 }
+
+func (f fetched) costMax() time.Duration { return requestCost + byteCost*time.Duration(len(f.records)) }
 
 // rest leaves the brokers to others after a piece that took so long, where no rate was asked for.
 func (c *cluster) rest(ctx context.Context, took time.Duration) error {
@@ -191,31 +194,57 @@ const debuggingConsumer = -2
 
 // fetch reads records of one partition from its leader.
 func (c *cluster) fetch(ctx context.Context, p partitionOf, from int64, level isolation) (fetched, error) {
+	if got, isThere := c.ahead.take(origin{p, from}); isThere && level == readCommitted {
+		return got, nil
+	}
 	leader, err := c.leader(ctx, p)
 	if err != nil {
 		return fetched{}, err
 	}
-	one := kmsg.NewFetchRequestTopicPartition()
-	one.Partition, one.FetchOffset, one.PartitionMaxBytes = p.index, from, c.fetchBytes
-	topic := kmsg.NewFetchRequestTopic()
-	topic.Topic, topic.TopicID, topic.Partitions = p.topic, p.id, []kmsg.FetchRequestTopicPartition{one}
-	request := kmsg.NewPtrFetchRequest()
-	request.MaxWaitMillis, request.MinBytes, request.MaxBytes = int32(fetchWait.Milliseconds()), 1, fetchBytes
-	request.IsolationLevel = int8(level)
-	request.ReplicaID, request.ReplicaState.ID = debuggingConsumer, debuggingConsumer
-	request.Topics = []kmsg.FetchRequestTopic{topic}
-	answer, err := leader.RetriableRequest(ctx, request)
+	r, err := fetchAll(ctx, leader, []origin{{p, from}}, c.fetchBytes, level)
 	if err != nil {
-		return fetched{}, err
-	}
-	r := answer.(*kmsg.FetchResponse)
-	if err := kerr.ErrorForCode(r.ErrorCode); err != nil {
 		return fetched{}, err
 	}
 	if len(r.Topics) != 1 || len(r.Topics[0].Partitions) != 1 {
 		return fetched{}, errors.New("the answer to a fetch of one partition has another number of them")
 	}
-	got := r.Topics[0].Partitions[0]
+	return fetchedOf(r.Topics[0].Partitions[0], level)
+}
+
+// origin is where a fetch begins in a partition.
+type origin struct {
+	partitionOf
+	offset int64
+}
+
+// fetchAll asks a leader for up to bytesEach of each partition. The partitions of a topic must be neighbours.
+func fetchAll(
+	ctx context.Context, leader *kgo.Broker, origins []origin, bytesEach int32, level isolation,
+) (*kmsg.FetchResponse, error) {
+	request := kmsg.NewPtrFetchRequest()
+	request.MaxWaitMillis, request.MinBytes, request.MaxBytes = int32(fetchWait.Milliseconds()), 1, fetchBytes
+	request.IsolationLevel = int8(level)
+	request.ReplicaID, request.ReplicaState.ID = debuggingConsumer, debuggingConsumer
+	for i, s := range origins {
+		if i == 0 || s.topic != origins[i-1].topic {
+			topic := kmsg.NewFetchRequestTopic()
+			topic.Topic, topic.TopicID = s.topic, s.id
+			request.Topics = append(request.Topics, topic)
+		}
+		one := kmsg.NewFetchRequestTopicPartition()
+		one.Partition, one.FetchOffset, one.PartitionMaxBytes = s.index, s.offset, bytesEach
+		topic := &request.Topics[len(request.Topics)-1]
+		topic.Partitions = append(topic.Partitions, one)
+	}
+	answer, err := leader.RetriableRequest(ctx, request)
+	if err != nil {
+		return nil, err
+	}
+	r := answer.(*kmsg.FetchResponse)
+	return r, kerr.ErrorForCode(r.ErrorCode)
+}
+
+func fetchedOf(got kmsg.FetchResponseTopicPartition, level isolation) (fetched, error) {
 	out := fetched{got.RecordBatches, newAborted(got.AbortedTransactions), got.LogStartOffset, got.HighWatermark}
 	if level == readCommitted {
 		out.readable = got.LastStableOffset

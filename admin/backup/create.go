@@ -257,24 +257,25 @@ func (o Options) copyAll(ctx context.Context, c *cluster, have map[string]earlie
 				})
 				return err
 			}
+			first := c.firstFetch(topic, i, have[place(topic.ID, int32(i))])
 			if topic.isCompacted() {
-				compacted.add(topic.KafkaName, do)
+				compacted.add(first, do)
 			} else {
-				others.add(topic.KafkaName, do)
+				others.add(first, do)
 			}
 		}
 	}
 	t.now.Partitions = len(compacted.copies) + len(others.copies)
-	lookUp := c.cacheLeaders
+	prepare := c.prepare
 	if out.Manifest.WithoutQuorum {
-		lookUp = func(context.Context, []string) {} // It reads from replicas, not from leaders.
+		prepare = func(context.Context, []origin) {} // It reads from replicas, not from leaders.
 	}
-	err := compacted.run(ctx, lookUp)
+	err := compacted.run(ctx, prepare)
 	if err == nil {
 		err = out.Manifest.excuseHold(ctx, hold.renew(ctx))
 	}
 	if hold.release(); err == nil {
-		err = others.run(ctx, lookUp)
+		err = others.run(ctx, prepare)
 	}
 	out.Manifest.drop(func(t Topic) bool { return isDeleted[t.ID] })
 	out.BytesCopied = t.now.Bytes

@@ -41,6 +41,7 @@
 //	groups.go     the positions of consumer groups and share groups
 //	copy.go       reading one partition
 //	leaders.go    looking up the leaders of many partitions together
+//	ahead.go      fetching the beginnings of many partitions together
 //	refusals.go   errors with a code and what to do
 //	keep.go       Verify
 //	catalog.go    IDs: which files beside the manifests are backups

@@ -121,6 +121,7 @@ func (term *controllerTerm) admitCandidate(ctx context.Context, info membership.
 	if err := term.judgeCandidate(ctx, info); err != nil {
 		return info, err
 	}
+	term.hasAddedByHand.Store(proof == nil)
 	out := term.submit(ctx, cmd)
 	if out.err != nil {
 		return info, out.err

@@ -219,9 +219,9 @@ func (p *Plane) beat(ctx context.Context) {
 		default:
 		}
 		var again <-chan time.Time
+		h := heartbeat{Node: p.store.get().Node, Epoch: model.NodeEpoch(p.epoch.Load()), Clock: p.now()}
+		h.Revision = toldRevision(p.Image(), h.Epoch)
 		if !p.stepped.Load() {
-			h := heartbeat{Node: p.store.get().Node, Epoch: model.NodeEpoch(p.epoch.Load()), Clock: p.now()}
-			h.Revision = toldRevision(p.Image(), h.Epoch)
 			if q := p.quorum.Load(); q != nil {
 				h.Applied = q.Status().Applied
 			}
@@ -232,6 +232,9 @@ func (p *Plane) beat(ctx context.Context) {
 			if !began.Before(pace.restUntil) {
 				told.limit = pace.replicasMax
 				every := max(p.reportEvery(), min(gatherRest*gathering, p.timing.Report))
+				if told.isAwaited {
+					every = min(every, awaitedRest*gathering)
+				}
 				h.Report = told.next(began, every, p.timing.Report, gather)
 			}
 			bound, sent := patience.bound(p.timing), time.Now()
@@ -259,14 +262,10 @@ func (p *Plane) beat(ctx context.Context) {
 				}
 			}
 		}
-		// A new controller hears from this node at once.
-		select {
-		case <-tick.C:
-		case <-again:
-		case <-changed:
-		case <-ctx.Done():
-			return
-		}
+		p.awaitCue(ctx, h, cues{
+			tick: tick.C, again: again, controller: changed,
+			newsFrom: later(told.looked.Add(awaitedRest*gathering), pace.restUntil),
+		})
 	}
 }
 
@@ -326,6 +325,8 @@ type told struct {
 	limit   int               // on the replicas of the next report; 0: reportReplicasMax
 	// isInDoubt: the controller may have a later report than that.
 	isInDoubt bool
+	// isAwaited says that Config.ReportNews has had something since the latest look.
+	isAwaited bool
 
 	// The data plane reports each change once, so these outlive a controller and a registration.
 	sizes   replicaNews[int64]
@@ -355,6 +356,7 @@ func (t *told) next(now time.Time, every, usual time.Duration, report func() mem
 		return nil
 	}
 	t.looked = now
+	t.isAwaited = false
 	r := report()
 	t.changed = len(r.Bytes) + len(r.Progress)
 	r.Bytes = t.news(r)

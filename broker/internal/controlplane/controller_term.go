@@ -42,6 +42,7 @@ type controllerTerm struct {
 
 	suspects  chan model.NodeID // nodes to probe at once
 	reported  sleep.Signal      // a report came
+	joining   sleep.Signal      // more is known of a node that is joining
 	resizes   atomic.Uint64     // counts the sizes of replicas that reports have named
 	isrs      isrLog
 	meters    meters
@@ -50,6 +51,8 @@ type controllerTerm struct {
 	pressured pressureCache
 	overdue   atomic.Int32 // operation.Observations.Overdue
 	hasStop   atomic.Bool  // a node has stepped down since the last look at preferred leaders
+	// hasAddedByHand says that the latest node came without a join token. Whoever added it may add more.
+	hasAddedByHand atomic.Bool
 	// wish and brokersNeeded are the latest decision on the cluster's size.
 	wish          atomic.Pointer[sizing.Wish]
 	brokersNeeded atomic.Int32

@@ -47,6 +47,7 @@
 //	heal.go             it takes the majority's snapshot
 //	report_news.go      the sizes of this node's replicas that the controller does not have yet
 //	attend.go           registration and heartbeats of a node
+//	cues.go             heartbeats that do not wait for their tick
 //	level.go            raising the format level of a cluster that is older than this build serves
 //	report_pace.go      large reports must not make heartbeats late
 //	lease.go            the lease of a node, and the proof of leadership that it rests on

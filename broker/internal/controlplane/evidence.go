@@ -180,6 +180,7 @@ func (p *Plane) Standing() membership.Evidence {
 // passGates refuses a node that does not pass its gates, and names those that it does not.
 func (term *controllerTerm) passGates(ctx context.Context, node model.NodeID) error {
 	for began := time.Now(); ; {
+		news := term.joining.C()
 		e, err := term.evidence(began)
 		if err != nil {
 			return err
@@ -189,7 +190,7 @@ func (term *controllerTerm) passGates(ctx context.Context, node model.NodeID) er
 		switch {
 		case len(shut) == 0:
 			return nil
-		case time.Since(began) > gatesWait || sleep.For(ctx, term.plane.timing.Heartbeat/lookEvery) != nil:
+		case time.Since(began) > gatesWait || !term.awaitLook(ctx, news):
 			return refusal.Blocked(node, "", shut)
 		}
 	}

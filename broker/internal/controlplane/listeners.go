@@ -10,7 +10,6 @@ import (
 	"github.com/ister-mq/ister/broker/internal/membership"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
-	"github.com/ister-mq/ister/internal/leaf/sleep"
 )
 
 // The controller probes the addresses that a node advertises to clients, once for each start of the node. It goes on
@@ -145,6 +144,9 @@ func (term *controllerTerm) recordVerdict(
 	term.mu.Lock()
 	c.listenersJudged = n.Epoch
 	term.mu.Unlock()
+	if n.State == metadata.NodeJoining {
+		term.joining.Fire()
+	}
 	return true
 }
 
@@ -162,9 +164,20 @@ func (term *controllerTerm) awaitListeners(ctx context.Context, n *metadata.Node
 
 // pollFor waits until a condition holds, but no longer than the bound or the term.
 func (term *controllerTerm) pollFor(ctx context.Context, bound time.Duration, holds func() bool) {
-	for began := time.Now(); !holds() && time.Since(began) < bound && term.plane.term.Load() == term; {
-		if sleep.For(ctx, term.plane.timing.Heartbeat/lookEvery) != nil {
+	for began := time.Now(); ; {
+		news := term.joining.C()
+		if holds() || time.Since(began) >= bound || term.plane.term.Load() != term || !term.awaitLook(ctx, news) {
 			return
 		}
 	}
+}
+
+// awaitLook pauses between two looks, but only until there is news. It is false once ctx has ended.
+func (term *controllerTerm) awaitLook(ctx context.Context, news <-chan struct{}) bool {
+	select {
+	case <-news:
+	case <-time.After(term.plane.timing.Heartbeat / lookEvery):
+	case <-ctx.Done():
+	}
+	return ctx.Err() == nil
 }

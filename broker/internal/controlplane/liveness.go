@@ -134,6 +134,9 @@ func (term *controllerTerm) hear(h heartbeat) (a heartbeatAnswer, err error) {
 		term.meters.note(h)
 		term.reported.Fire()
 	}
+	if n.State == metadata.NodeJoining {
+		term.joining.Fire()
+	}
 	if unfence {
 		term.wake(h.Node)
 	}

@@ -11,7 +11,6 @@ import (
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/operation"
 	"github.com/ister-mq/ister/broker/internal/refusal"
-	"github.com/ister-mq/ister/internal/leaf/sleep"
 	"github.com/ister-mq/ister/internal/leaf/xslices"
 )
 
@@ -59,28 +58,16 @@ func (term *controllerTerm) pursue(ctx context.Context) {
 				}
 			}
 		}
-		if hasGoals(im) {
-			_ = sleep.For(ctx, rest)
-		} else {
-			term.awaitGoal(ctx, rest)
-		}
+		term.awaitNodes(ctx, im, rest)
 	}
 }
 
-// awaitGoal rests, but only until a node gets a goal: whoever adds or removes a broker waits for the first step.
-func (term *controllerTerm) awaitGoal(ctx context.Context, rest time.Duration) {
-	over := time.NewTimer(rest)
-	defer over.Stop()
-	for changed := term.plane.machine.changed.C(); !hasGoals(term.plane.Image()); {
-		select {
-		case <-changed:
-			changed = term.plane.machine.changed.C()
-		case <-over.C:
-			return
-		case <-ctx.Done():
-			return
-		}
-	}
+// awaitNodes rests, but only until a node differs from that of an image. Each step of a join or a removal follows such
+// a change, and whoever adds or removes a broker waits for all of them.
+func (term *controllerTerm) awaitNodes(ctx context.Context, seen *metadata.Image, rest time.Duration) {
+	ctx, cancel := context.WithTimeout(ctx, rest)
+	defer cancel()
+	term.plane.until(ctx, func(im *metadata.Image) bool { return !maps.Equal(im.Nodes, seen.Nodes) })
 }
 
 // hasGoals reports a node that is on its way somewhere.

@@ -21,6 +21,8 @@ const (
 	// gatherRest is how many times longer than gathering a report took the node waits before it looks for news ahead of
 	// the ordinary pace. Each look visits all active replicas.
 	gatherRest = 500
+	// awaitedRest takes the place of gatherRest for news that the controller waits for.
+	awaitedRest = 100
 )
 
 // reportPace keeps large reports from costing a node its lease. A report travels with a heartbeat, and is largest when

@@ -53,8 +53,17 @@ func (term *controllerTerm) gatherWait() time.Duration {
 		return operation.GatherWaitSaturated
 	case len(term.waitingNodes(time.Now())) > 0:
 		return operation.GatherWait
+	case term.hasAddedByHand.Load() || hasJoinToken(term.plane.Image(), term.plane.now()):
+		return operation.GatherWaitBrief
 	}
 	return 0
+}
+
+// hasJoinToken reports that a further broker could join by itself.
+func hasJoinToken(im *metadata.Image, now time.Time) bool {
+	return xslices.Any(maps.Values(im.JoinTokens), func(t *metadata.JoinToken) bool {
+		return t.Uses > 0 && now.Before(t.ExpiresAt)
+	})
 }
 
 func isSaturated(c *contact) bool  { return c.report.IsSaturated }

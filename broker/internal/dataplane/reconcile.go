@@ -19,6 +19,8 @@ type reconciler struct {
 	kick  chan struct{}
 	calls chan func() // see do
 	again replicaSet  // to be assigned again although their metadata is as it was
+	// reportNews is Plane.ReportNews.
+	reportNews chan struct{}
 
 	// working is held for a whole step, and guards the fields below. Nobody waits for a step: an audit only tries it.
 	working    sync.Mutex
@@ -40,7 +42,8 @@ func newReconciler(p *Plane, marks map[model.Partition]model.Offset) *reconciler
 	}
 	return &reconciler{
 		plane: p, kick: make(chan struct{}, 1), calls: make(chan func()), marks: marks,
-		retired: map[model.Partition]bool{}, undone: map[model.Partition]string{}, deleted: map[model.TopicID]bool{},
+		reportNews: make(chan struct{}, 1),
+		retired:    map[model.Partition]bool{}, undone: map[model.Partition]string{}, deleted: map[model.TopicID]bool{},
 	}
 }
 
@@ -216,7 +219,9 @@ func (r *reconciler) reconcile(old, im *metadata.Image) {
 	if old == nil {
 		p.measureForFirstReport()
 	}
-	p.ready.Store(true)
+	if !p.ready.Swap(true) {
+		sleep.Wake(r.reportNews)
+	}
 	if old == nil && p.forkNoted.len() > 0 {
 		p.start(p.forkNotesLoop)
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
+	"github.com/ister-mq/ister/internal/leaf/sleep"
 )
 
 // noteDeleted follows the changed keys of Image.Deleted.
@@ -59,6 +60,7 @@ func (r *reconciler) setRetired(id model.Partition, retired bool) {
 	defer r.mu.Unlock()
 	if retired {
 		r.retired[id] = true
+		sleep.Wake(r.reportNews)
 	} else {
 		delete(r.retired, id)
 	}

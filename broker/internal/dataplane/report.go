@@ -50,6 +50,10 @@ func (p *Plane) Report() membership.Report {
 	return report
 }
 
+// ReportNews has a value when the next report has something that the controller waits for: the replicas are open, or
+// one is given up. It serves the caller of Report.
+func (p *Plane) ReportNews() <-chan struct{} { return p.reconciler.reportNews }
+
 // measureForFirstReport does not wait for housekeeping. A new node's share is planned by its first report, and its
 // metadata log may be newer than the last reading.
 func (p *Plane) measureForFirstReport() {

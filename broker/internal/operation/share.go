@@ -15,6 +15,9 @@ import (
 // minutes to copy anything twice, unless it has just the brokers that it wants.
 const GatherWait, GatherWaitSaturated = 1500 * time.Millisecond, 6 * time.Second
 
+// GatherWaitBrief is for brokers that may have been started together, and have not shown themselves yet.
+const GatherWaitBrief = 600 * time.Millisecond
+
 // Newcomers are the nodes that are on their way to a share, with when the controller first saw each so.
 type Newcomers map[model.NodeID]time.Time
 

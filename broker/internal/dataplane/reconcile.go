@@ -184,30 +184,17 @@ func (r *reconciler) reconcile(old, im *metadata.Image) {
 	r.configure(im, self, change.Configured)
 	p.followLagMax(im, self)
 	p.quotas.Store(p.quotas.Load().next(im, self, change))
-	r.openNew(im, self, partitions)
+	// Producers wait for the roles of open replicas. So these come before all that waits for the disk.
+	missing, gone := r.changeRoles(old, im, self, partitions)
+	r.openNew(im, self, missing)
 	if p.ctx.Err() != nil {
-		return // the next start opens the rest
+		r.discardAll(im, self, gone) // Nobody else would close their logs.
+		return                       // The next start opens the rest.
 	}
 	epochs := replica.EligibleEpochs(im)
-	var gone []withdrawn
-	for _, id := range partitions {
-		switch state := im.Partition(id); {
-		case state != nil && model.HasNode(state.Replicas, self):
-			r.setRetired(id, false)
-			r.assign(im, state, epochs)
-		case old != nil && p.local(id) == nil && (state == nil || !model.HasNode(state.Retiring, self)):
-			// Only the first image can find a directory that is neither open nor left to retryUndone.
-			r.setRetired(id, false)
-		case state == nil:
-			gone = append(gone, r.withdraw(id, "topic deleted"))
-		default:
-			w := r.withdraw(id, "moved away")
-			// A move lists the node as retiring. Otherwise the partition began again while this node was cut off.
-			w.isKept = state.LossEpoch > 0 && !model.HasNode(state.Retiring, self)
-			gone = append(gone, w)
-		}
+	for _, id := range missing {
+		r.assign(im, im.Partition(id), epochs)
 	}
-	// This waits for syncs, which no change of a leader must wait for.
 	r.discardAll(im, self, gone)
 	if len(change.Nodes) > 0 {
 		p.fetchers.stopRemoved(im)
@@ -225,6 +212,39 @@ func (r *reconciler) reconcile(old, im *metadata.Image) {
 	if old == nil && p.forkNoted.len() > 0 {
 		p.start(p.forkNotesLoop)
 	}
+}
+
+// changeRoles assigns or withdraws the replicas of some partitions. It returns those that have to be opened first, and
+// those that are left to be discarded.
+func (r *reconciler) changeRoles(
+	old, im *metadata.Image, self model.NodeID, partitions []model.Partition,
+) (missing []model.Partition, gone []withdrawn) {
+	epochs := replica.EligibleEpochs(im)
+	for _, id := range partitions {
+		state := im.Partition(id)
+		isPlaced := state != nil && model.HasNode(state.Replicas, self)
+		isRetiring := state != nil && model.HasNode(state.Retiring, self)
+		isOpen := r.plane.local(id) != nil
+		switch {
+		case isPlaced && !isOpen:
+			r.setRetired(id, false)
+			missing = append(missing, id)
+		case isPlaced:
+			r.setRetired(id, false)
+			r.assign(im, state, epochs)
+		case old != nil && !isOpen && !isRetiring:
+			// Only the first image can find a directory that is neither open nor left to retryUndone.
+			r.setRetired(id, false)
+		case state == nil:
+			gone = append(gone, r.withdraw(id, "topic deleted"))
+		default:
+			w := r.withdraw(id, "moved away")
+			// A move lists the node as retiring. Otherwise the partition began again while this node was cut off.
+			w.isKept = state.LossEpoch > 0 && !isRetiring
+			gone = append(gone, w)
+		}
+	}
+	return missing, gone
 }
 
 // configure gives the replicas of topics whose settings changed the new ones.

@@ -17,16 +17,12 @@ func (r *reconciler) openNew(im *metadata.Image, self model.NodeID, ids []model.
 	p := r.plane
 	var missing []*local
 	for _, id := range ids {
-		state := im.Partition(id)
-		if state == nil || !model.HasNode(state.Replicas, self) || p.local(id) != nil {
-			continue
-		}
 		l := &local{id: id, plane: p}
 		l.settings.Store(settingsOf(im.Topics.Get(id.Topic).On(self)))
 		l.flushDone = l.leaderFlushed
 		l.ledger.admitter = &p.admitter
 		if !p.ready.Load() {
-			l.atStart = p.startStateOf(state, self)
+			l.atStart = p.startStateOf(im.Partition(id), self)
 		}
 		missing = append(missing, l)
 	}

@@ -10,7 +10,8 @@ import (
 const combinedMax = 500
 
 // Combine merges the commands of one step, so that moves share commits. A step has at most one command for each
-// partition, and each holds by itself, so their order does not matter.
+// partition, and each holds by itself, so any order is safe. Elections come before the moves, since a node that opens
+// new replicas takes no role meanwhile.
 func Combine(commands []metadata.Command) []metadata.Command {
 	var advances []*metadata.AdvanceMove
 	var elections []metadata.Election
@@ -25,11 +26,11 @@ func Combine(commands []metadata.Command) []metadata.Command {
 			out = append(out, c)
 		}
 	}
-	for chunk := range slices.Chunk(advances, combinedMax) {
-		out = append(out, &metadata.AdvanceMoves{Moves: chunk})
-	}
 	for chunk := range slices.Chunk(elections, combinedMax) {
 		out = append(out, &metadata.ElectLeaders{Elections: chunk})
+	}
+	for chunk := range slices.Chunk(advances, combinedMax) {
+		out = append(out, &metadata.AdvanceMoves{Moves: chunk})
 	}
 	return out
 }

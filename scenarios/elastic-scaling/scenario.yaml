@@ -4,8 +4,8 @@
 # Adding is timed from the start of the new broker's process until the rebalance that gives it its share has ended.
 # Removing is timed from the request until the broker is out of the cluster and its process has ended.
 #
-# The sizes are compared by the means of three rounds. Single joins with the same data can differ by over a second: the
-# controller waits for reports that come every 500 ms, and the copy is as fast as the processors are just then.
+# The sizes are compared by the means of three rounds. Single joins with the same data can differ by over a second, since
+# the copy is as fast as the processors are just then.
 apiVersion: scenario/v1
 id: elastic-scaling
 title: Add and remove a broker in seconds, however much data is retained

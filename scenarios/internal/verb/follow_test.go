@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"connectrpc.com/connect"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/ister-mq/ister/admin/adminv1"
@@ -36,7 +37,8 @@ func startFollowRig(t *testing.T, in clusterFollowInputs, setup fakecluster.Setu
 	r := &followRig{t: t, scaling: &fakecluster.Scaling{}}
 	r.scaling.Balance = func(out *adminv1.GetBalanceResponse) error {
 		if r.isDown.Load() {
-			return errors.New("no answer")
+			// The client would repeat a call with another code until clusterLookMax has passed.
+			return connect.NewError(connect.CodeInternal, errors.New("no answer"))
 		}
 		out.Wanted = r.wanted.Load()
 		for _, l := range out.GetBalance().GetBrokers() {

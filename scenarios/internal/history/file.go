@@ -53,10 +53,10 @@ func Save(path string, h *History) error {
 }
 
 // Write writes the history to w.
-func Write(w io.Writer, h *History) error { return write(w, h, FormatWhole) }
+func Write(w io.Writer, h *History) error { return write(gzip.NewWriter(w), h, FormatWhole) }
 
-func write(w io.Writer, h *History, format int) error {
-	packed := gzip.NewWriter(w)
+// write closes packed.
+func write(packed *gzip.Writer, h *History, format int) error {
 	encoder := json.NewEncoder(packed)
 	err := encoder.Encode(line{Format: format})
 	h.lines(func(l line) {

@@ -111,7 +111,10 @@ func (j *Journal) write() error {
 func (j *Journal) restart(h *History) error {
 	err := errors.Join(j.packed.Close(), j.file.Close())
 	if err == nil {
-		err = atomicfile.Fill(j.path, 0o600, func(file *os.File) error { return write(file, h, FormatJournal) })
+		err = atomicfile.Fill(j.path, 0o600, func(file *os.File) error {
+			j.packed.Reset(file)
+			return write(j.packed, h, FormatJournal)
+		})
 	}
 	if err == nil {
 		j.file, err = os.OpenFile(j.path, os.O_WRONLY|os.O_APPEND, 0o600)

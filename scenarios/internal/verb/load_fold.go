@@ -60,6 +60,9 @@ type foldPlan struct {
 	every int64
 }
 
+// sentMax is how far a load may get until the fold that is due at so many sends has ended.
+func (p foldPlan) sentMax(due int64) int64 { return max(due+p.every, p.from) }
+
 func (f *folding) close() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -79,19 +82,20 @@ func (f *folding) start(recorder *history.Recorder, l *load.Load, plan foldPlan)
 		end()
 	}
 	ctx, cancel := context.WithCancel(context.Background())
+	due := l.Sent() + plan.every
+	l.SendAtMost(plan.sentMax(due)) // The first fold is the longest, so the bound has to hold before it too.
 	var running sync.WaitGroup
-	running.Go(func() { f.follow(ctx, recorder, l, plan) })
+	running.Go(func() { f.follow(ctx, recorder, l, plan, due) })
 	f.ends[l] = func() {
 		cancel()
 		running.Wait()
 	}
 }
 
-// follow folds whenever the load has sent plan.every more records. If this machine cannot fold as fast as the load would
-// send, the load waits: it gets at most one such share ahead.
-func (f *folding) follow(ctx context.Context, recorder *history.Recorder, l *load.Load, plan foldPlan) {
+// follow folds once the load has sent due records, and again after each plan.every more. If this machine cannot fold as
+// fast as the load would send, the load waits: it gets at most one such share ahead.
+func (f *folding) follow(ctx context.Context, recorder *history.Recorder, l *load.Load, plan foldPlan, due int64) {
 	defer l.SendAtMost(0)
-	due := l.Sent() + plan.every
 	for range sleep.Every(ctx, foldInterval) {
 		if recorder.Progress().Sent < plan.from {
 			continue
@@ -103,6 +107,6 @@ func (f *folding) follow(ctx context.Context, recorder *history.Recorder, l *loa
 			// What cannot be folded is gone through each time, so the time between two folds grows with it.
 			due = sent + max(plan.every, int64(left)/2)
 		}
-		l.SendAtMost(max(due+plan.every, plan.from))
+		l.SendAtMost(plan.sentMax(due))
 	}
 }

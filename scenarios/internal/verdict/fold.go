@@ -25,10 +25,12 @@ const (
 // all three as they were sent, once and in order. Whatever breaks such a run stays, with both of its neighbours, and
 // is judged like any other record.
 func Fold(h *history.History, load string, since int64) *history.Folding {
-	f := &folder{h: h, load: load, sends: map[string]int{}, receives: map[string]delivery{}, Folding: history.Folding{
+	f := &folder{h: h, load: load, Folding: history.Folding{
 		Counted: make([]bool, len(h.Sends)), SendsGone: make([]bool, len(h.Sends)),
 		ReceivesGone: make([]bool, len(h.Receives)), Spans: slices.Clone(h.Spans),
 	}}
+	f.sends = make(map[string]int, len(h.Sends))
+	f.receives = make(map[string]delivery, len(h.Receives))
 	for i := range h.Sends {
 		f.sends[h.Sends[i].UID] = i
 	}

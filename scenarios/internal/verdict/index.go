@@ -50,6 +50,7 @@ func partOf(h *history.History, load string) *history.History {
 	part.Receives = only(h.Receives, func(r *history.Receive) bool { return r.Load == load })
 	part.Acks = only(h.Acks, func(a *history.Ack) bool { return a.Load == load })
 	part.Reads = only(h.Reads, func(r *history.Read) bool { return r.Load == load })
+	part.Periods = only(h.Periods, func(p *history.Period) bool { return p.Load == load })
 	return &part
 }
 

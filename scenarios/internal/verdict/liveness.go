@@ -92,7 +92,7 @@ type Waits struct {
 
 // WaitsOf finds the waits of one load.
 func WaitsOf(h *history.History, load string) *Waits {
-	own, all := h.Of(load), &Waits{end: h.End(), stops: h.Stops}
+	own, all := partOf(h, load), &Waits{end: h.End(), stops: h.Stops}
 	bySlot := attemptsOf(h, own, all.end)
 	for _, slot := range sortedSlots(bySlot) {
 		attempts := bySlot[slot]
@@ -391,7 +391,7 @@ func Overdue(h *history.History, load, subscription string, sentBy int64) (ms fl
 // Baseline is the window from a load's first send to the first disturbance after
 // it, or to the end of the history when there was none. A load that began during a disturbance has an empty one.
 func Baseline(h *history.History, load string) Window {
-	own, end := h.Of(load), h.End()
+	own, end := partOf(h, load), h.End()
 	first := end
 	for i := range own.Sends {
 		first = min(first, own.Sends[i].Call)
@@ -402,8 +402,6 @@ func Baseline(h *history.History, load string) Window {
 		}
 	}
 	// What the disturbance delayed would make the baseline worse, and all that is compared with it better.
-	own.Sends = slices.DeleteFunc(own.Sends, func(s history.Send) bool {
-		return s.Outcome == history.Pending || s.Return > end
-	})
+	own.Sends = only(own.Sends, func(s *history.Send) bool { return s.Outcome != history.Pending && s.Return <= end })
 	return Observe(own, load, first, end, 0)
 }

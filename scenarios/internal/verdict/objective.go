@@ -70,7 +70,7 @@ func (o *Objective) edgesOf(at int) (start, end int64) {
 
 // Judge measures every window. The history must not have been folded.
 func (o *Objective) Judge(h *history.History) Attainment {
-	own, now := h.Of(o.Load), h.End()
+	own, now := partOf(h, o.Load), h.End()
 	tallies := make([]windowTally, o.WindowCount())
 	areAnswered := o.tallySends(tallies, own, now)
 	areSent := o.tallyOffers(tallies, own, now)

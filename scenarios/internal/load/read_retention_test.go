@@ -117,9 +117,12 @@ func TestDeletionDuringAReadIsALossWhereRetentionAllowsNone(t *testing.T) {
 	}
 	for name, write := range writers {
 		for _, start := range []int64{30, overtakenCount} {
-			if v := overtake(t, write, "-1", 2, start); v.Counts[verdict.AckedLost] == 0 {
-				t.Errorf("%s: the log starts at %d, and the verdict has no loss: %+v", name, start, v.Findings)
-			}
+			t.Run(fmt.Sprintf("%s/start %d", name, start), func(t *testing.T) {
+				t.Parallel()
+				if v := overtake(t, write, "-1", 2, start); v.Counts[verdict.AckedLost] == 0 {
+					t.Errorf("the verdict has no loss: %+v", v.Findings)
+				}
+			})
 		}
 	}
 }

@@ -14,7 +14,8 @@ long_names="^($(listed '^[A-Z]' | paste -sd'|' -))\$"
 
 # Go starts packages in the order in which they are named. The slowest go first, or they would run alone at the end.
 slowest='./scenarios/internal/command ./cmd/ister ./broker ./mcp ./setups/setuptest ./broker/internal/dataplane
-./broker/internal/controlplane ./broker/internal/segment ./broker/internal/sim'
+./broker/internal/controlplane ./admin/cli ./scenarios/internal/intercept ./broker/internal/node
+./scenarios/internal/load ./cmd/scenario ./broker/internal/segment ./broker/internal/sim'
 
 if ! [[ ${PART:=1/1} =~ ^[1-9][0-9]*/[1-9][0-9]*$ ]] || [ "${PART%/*}" -gt "${PART#*/}" ]; then
   echo "got PART=$PART, expected a part such as 2/3" >&2

@@ -21,6 +21,9 @@
 //	scaling.go   a broker is added and removed
 //	scale_join.go thousands of small partitions: at rest, and while a broker joins
 //	scale_topics.go thousands of topics are created and deleted
+//	wide.go      each command, MCP tool and console page of wide.txt, on a usual and a large cluster
+//	wide_cluster.go what those clusters hold
+//	wide_user.go how a row is carried out
 //	report.go    the table
 //	chart.go     the chart
 //	disk.go      the disk's own limits

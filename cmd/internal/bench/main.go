@@ -37,6 +37,7 @@ var measures = []measure{
 	{"tiering-s3", tieringInS3},
 	{"elastic-300", elasticFigures(300)},
 	{"elastic-3000", elasticFigures(3000)},
+	{"wide", wideFigures},
 }
 
 // The flags.

@@ -252,6 +252,11 @@ func (l *Load) Sent() int64 { return l.sent.Load() }
 // SendAtMost has the producer wait once it has sent n records in all, until a later call allows more; 0 is no bound.
 func (l *Load) SendAtMost(n int64) { l.sentMax.Store(n) }
 
+func (l *Load) isAtSentMax() bool {
+	most := l.sentMax.Load()
+	return most > 0 && l.Sent() >= most
+}
+
 // Sending reports that the producer has not come to its last record.
 func (l *Load) Sending() bool {
 	select {

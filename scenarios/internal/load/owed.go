@@ -49,7 +49,7 @@ func (o *owedSlots) list() []history.Slot {
 // sendOwed sends the next records of a topic until its owed partitions have one, at most one for each key. The sender
 // has to have ended, since the numbering of the records is its own.
 func (l *Load) sendOwed() {
-	if isHeldBack := l.resume != nil || l.sentMax.Load() > 0; isHeldBack {
+	if isHeldBack := l.resume != nil || l.isAtSentMax(); isHeldBack {
 		return
 	}
 	for _, slot := range l.owed.list() {

@@ -83,7 +83,7 @@ func (s *sender) nextDue() int64 { return s.offer.DueAt(s.n - s.before + 1) }
 func (s *sender) sendDue(ctx context.Context) {
 	now := s.recorder.Now()
 	for s.hasMore() && !s.isAtHold() && s.nextDue() <= now && s.hasRoom() && ctx.Err() == nil {
-		if most := s.sentMax.Load(); most > 0 && s.Sent() >= most {
+		if s.isAtSentMax() {
 			s.heldUntil = now
 			return
 		}

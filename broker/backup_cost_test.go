@@ -111,7 +111,7 @@ func (c *testCluster) recordsIn(kafka *kgo.Client, topic string) map[string]bool
 	c.mustNot(err)
 	got := map[string]bool{}
 	c.mustNot(present.Each(c.context(), 0, func(r *kgo.Record) error {
-		got[fmt.Sprint(r.Partition, r.Offset, r.Key)] = true
+		got[fmt.Sprintf("%d %d %x", r.Partition, r.Offset, r.Key)] = true
 		return nil
 	}))
 	return got
@@ -144,7 +144,7 @@ func TestBackupFetchesShortPartitionsTogether(t *testing.T) {
 		c.mustNot(aborter.EndTransaction(c.context(), kgo.TryAbort))
 		c.mustNot(writer.ProduceSync(c.context(), kept...).FirstErr())
 		for _, r := range kept {
-			want[fmt.Sprint(r.Partition, r.Offset, r.Key)] = true
+			want[fmt.Sprintf("%d %d %x", r.Partition, r.Offset, r.Key)] = true
 		}
 		c.recordsIn(writer, "orders") // This waits for the markers, which would otherwise take further fetches.
 		counts := &requestCounts{byAPI: map[kmsg.Key]int{}}

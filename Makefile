@@ -12,12 +12,19 @@ VERSION ?= $(shell git describe --tags --exact-match --dirty 2>/dev/null)
 # The toolchain does not always stamp the commit, and two builds have to be told apart.
 COMMIT := $(shell git describe --always --dirty --exclude '*' 2>/dev/null)
 LDFLAGS := -s -w -X $(if $(VERSION),main.version=$(VERSION),github.com/ister-mq/ister/cmd/internal/brokercmd.commit=$(COMMIT))
-# Each set of build settings costs a compilation of everything. So `make check` has Go's defaults, as `go run` has, and
-# the simulator of whole nodes has those of the binaries, as its seeded runtime has.
-STATIC := CGO_ENABLED=$(or $(CGO_ENABLED),0)
-SIMULATE := $(STATIC) go run -trimpath ./broker/internal/sim/realnode/cmd
+# Each set of build settings costs a compilation of everything, so the targets share one: that of the binaries, without
+# the debug information that the linker drops anyway. Settings in the environment take its place.
+NO_DWARF := -gcflags=all=-dwarf=false
+ifeq ($(origin GOFLAGS),undefined)
+GOFLAGS := $(strip $(shell go env GOFLAGS) -trimpath $(NO_DWARF))
+endif
+CGO_ENABLED ?= 0
+export GOFLAGS CGO_ENABLED
+# The compiler collects garbage rarely. That changes neither its output nor the settings of the program that it builds.
+RARE_GC := -toolexec 'env GOGC=400 GOMEMLIMIT=1GiB'
+SIMULATE := go run -trimpath ./broker/internal/sim/realnode/cmd
 
-EVERYDAY := check check-long lint build install scenarios sim-node stress byhand clean
+EVERYDAY := run check check-long lint build install scenarios sim-node stress byhand clean
 # describe PATTERN: prints the targets whose names match, each with the text behind its ##.
 describe = grep -hE "^($(1)):.*\#\# " $(MAKEFILE_LIST) | sort | awk -F ':.*\#\# ' '{printf "  %-17s %s\n", $$1, $$2}'
 
@@ -26,15 +33,21 @@ help: ## list the targets
 	@echo 'Every day:'; for target in $(EVERYDAY); do $(call describe,$$target); done
 	@echo; echo 'The others:'; $(call describe,[a-z0-9-]+) | grep -v $(foreach target,$(EVERYDAY),-e '^  $(target) ')
 
+.PHONY: run
+run: ## run SCENARIO=broker-scaling from the source, and give its verdict; FLAGS go to the run
+	go run $(RARE_GC) ./cmd/scenario run $(SCENARIO) $(FLAGS)
+
 .PHONY: build
 build: ## build bin/ister and bin/scenario, static
-	$(STATIC) go build -trimpath -ldflags '$(LDFLAGS)' -o bin/ ./cmd/ister ./cmd/scenario
+	go build $(RARE_GC) -trimpath -ldflags '$(LDFLAGS)' -o bin/ ./cmd/ister ./cmd/scenario
 
 .PHONY: install
-install: ## go install both binaries, with the packages that go run and make check have compiled
-	go install -ldflags '$(LDFLAGS)' ./cmd/ister ./cmd/scenario
+install: ## go install both binaries, with the packages that make run and make check have compiled
+	go install $(RARE_GC) -ldflags '$(LDFLAGS)' ./cmd/ister ./cmd/scenario
 
+# A binary names the compiler's flags, so a package would differ from one that was built without make.
 .PHONY: dist
+dist: GOFLAGS := $(filter-out $(NO_DWARF),$(GOFLAGS))
 dist: ## reproducible packages in dist/: archives, wheels, npm, jars, deb, rpm, image; PLATFORMS=host or 'darwin/arm64 ...', PACKAGES=wheel, VERSION=1.2.0
 	go run ./cmd/internal/dist -platforms '$(or $(PLATFORMS),$(if $(ARCH),linux/$(ARCH),all))' -packages '$(or $(PACKAGES),all)' $(if $(filter command line environment,$(origin VERSION)),-version $(VERSION))
 
@@ -87,7 +100,7 @@ deep: ## every slice of .ci/deep: hours of simulations, scenarios, clients, fuzz
 .PHONY: mutants
 mutants: ## change 150 operators of the code that deletes, copies and deduplicates, and list what no check notices; FLAGS=-help
 	go -C cmd/internal/mutants test .
-	$(STATIC) GOFLAGS='$(GOFLAGS) -trimpath' go -C cmd/internal/mutants run . $(FLAGS)
+	GOFLAGS='$(GOFLAGS) -trimpath' go -C cmd/internal/mutants run . $(FLAGS)
 
 .PHONY: sim
 sim: ## simulate clusters: SEEDS=200 for seeds 1..200 (a tenth with whole nodes, a twentieth as operators' histories), SEED=7 for one with its trace

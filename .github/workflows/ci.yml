@@ -27,7 +27,7 @@ jobs:
       - uses: actions/setup-go@v6
         with:
           go-version-file: go.mod
-      - run: go run ./cmd/scenario run broker-scaling --tries 3
+      - run: make run FLAGS='--tries 3'
       - run: make check
         if: ${{ !cancelled() }}
   promises:

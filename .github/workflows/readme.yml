@@ -20,5 +20,5 @@ jobs:
         with:
           go-version-file: go.mod
           cache: false
-      - run: go run ./cmd/scenario run broker-scaling
+      - run: make run
       - run: make check

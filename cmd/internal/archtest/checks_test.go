@@ -19,6 +19,7 @@ var notChecks = map[string]string{
 	"bench": "measures", "bench-kafka": "measures", "bench-overload": "measures", "bench-partitions": "measures",
 	"bench-tiering": "measures", "sim-node": "looks into one seed", "deep": "is the search",
 	"test": "is check and check-long", "words": "is part of check", "scenarios-all": "is the search's scenarios",
+	"run": "is the gate's broker-scaling",
 }
 
 var (

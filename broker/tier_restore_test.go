@@ -2,6 +2,7 @@ package broker
 
 import (
 	"maps"
+	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -121,4 +122,35 @@ func onlyTheStoreIsLeft(t *testing.T) {
 	old.awaitFinding("STORE_REFUSED")
 	c.restart(func() {})
 	p.expectFrom(2)
+}
+
+// A restore is rehearsed on a copy of the store. The long grace keeps the purge of the rehearsal's topic pending.
+func TestTopicDeletedInACopyOfTheStoreIsRestoredFromTheOriginal(t *testing.T) {
+	t.Parallel()
+	old := newTierCluster(t, 1, nil)
+	p := old.tiered("orders")
+	stored := p.offload(20)
+	old.tiered("other")
+	old.awaitDescribed("orders", "other")
+	old.nodes[0].kill()
+	rehearsal := t.TempDir()
+	old.mustNot(os.CopyFS(rehearsal, os.DirFS(old.store.dir)))
+
+	c := newTierCluster(t, 1, map[string]string{"remote-store": "", "retired-grace": "1h"})
+	c.store.dir = old.store.dir
+	c.mustRun("store", "restore", rehearsal, "--topic", "orders")
+	c.mustRun("topics", "delete", "orders")
+	printed := c.mustRun("store", "restore", c.store.dir)
+	restored := c.image().TopicByKafkaName("orders")
+	if purges := c.image().Tier.Purges; restored == nil || len(purges) > 0 {
+		t.Fatalf("the restore leaves the purges %v, and says: %s", purges, printed)
+	}
+	p.tierCluster, p.id.Topic = c, restored.ID
+	c.awaitDescribed("orders", "other")
+	_, end := p.head()
+	if end < stored {
+		t.Fatalf("the topic ends at %d, and the store had it up to %d", end, stored)
+	}
+	p.want = p.want[:end]
+	p.expectFrom(0)
 }

@@ -139,9 +139,7 @@ func (nt *Tiering) cleanUp() {
 		case tiering.DeleteGarbage:
 			out.Err = s.Delete(nt.ctx, c.Names)
 		case tiering.Purge:
-			out.IsComplete, out.Err = s.Purge(nt.ctx, c.Prefix, func() bool {
-				return nt.control.LeaseValid() && nt.control.Image().Tier.IsPurged(c.Prefix)
-			})
+			out.IsComplete, out.Err = nt.purge(s, c.Prefix)
 		case tiering.EndPurge:
 			ctx, cancel := context.WithTimeout(nt.ctx, proposeTimeout)
 			_, out.Err = nt.control.Propose(ctx, &metadata.EndPurge{Prefix: c.Prefix})
@@ -151,4 +149,11 @@ func (nt *Tiering) cleanUp() {
 		nt.rules.Done(cleanup, out, time.Now())
 		nt.mu.Unlock()
 	}
+}
+
+// purge deletes the objects under a prefix, if that is still ordered for this store once they are listed.
+func (nt *Tiering) purge(s *tier.Store, prefix string) (wasEmpty bool, err error) {
+	return s.Purge(nt.ctx, prefix, func() bool {
+		return nt.control.LeaseValid() && nt.control.Image().Tier.IsPurgedIn(s.Token(), prefix)
+	})
 }

@@ -126,6 +126,23 @@ func TestObjectsOfADeletedTopicGoOnlyUnderALease(t *testing.T) {
 	}
 }
 
+// A round of cleanups has picked its store. Then the cluster leaves that store, and orders a purge in the next one.
+func TestPurgeUnderWaySparesAStoreThatWasLeft(t *testing.T) {
+	t.Parallel()
+	c, store, id := newTieredCluster(t, 1)
+	c.storeChunks(id, 2)
+	im, nt := c.image(), c.nodes[0].plane.tier
+	left := nt.remote.Opened()
+	c.must(&metadata.ReachStore{Node: 1, Location: "/next", Token: "next", Replaces: im.Tier.Token, KeepsTopics: true})
+	c.must(&metadata.DeleteTopic{ID: id.Topic})
+	if _, err := nt.purge(left, im.TopicPrefix(id.Topic)); err != nil {
+		t.Fatal(err)
+	}
+	if chunks := store.names(t, im.StorePrefix(id)+"c/"); len(chunks) != 2 {
+		t.Errorf("of two chunks, %v are left", chunks)
+	}
+}
+
 func TestShortReplicaLeadsFromTheEndOfTheStoreAndKnowsItsProducers(t *testing.T) {
 	t.Parallel()
 	c, _, id := newTieredCluster(t, 1, 2)

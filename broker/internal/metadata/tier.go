@@ -32,7 +32,8 @@ type Tier struct {
 	StepMs  int64 `json:"step_ms,omitempty"`
 	// Topics has an entry for each tiered topic.
 	Topics trie.Map[model.TopicID, *StoredTopic] `json:"topics,omitzero"`
-	// Purges are the prefixes of topics that were deleted or are no longer tiered, until they are empty.
+	// Purges are the prefixes of topics that were deleted or are no longer tiered, until they are empty. They
+	// concern only this store: another one may have the same prefixes, if one of the two began as a copy.
 	Purges []string `json:"purges,omitempty"`
 
 	// byPrefix is derived from Topics.
@@ -58,6 +59,9 @@ func (s *StoredTopic) prefix(id model.TopicID) string {
 
 // IsUsed reports whether the store holds anything, or may soon.
 func (t *Tier) IsUsed() bool { return t != nil && t.Topics.Len()+len(t.Purges) > 0 }
+
+// HasToken reports that the store with a token is the cluster's.
+func (t *Tier) HasToken(token string) bool { return t != nil && t.Token == token }
 
 // ownTier returns a Tier that may be changed. Its slices have to be replaced, not written.
 func (d *draft) ownTier() *Tier {
@@ -106,6 +110,7 @@ func (d *draft) followTiering(id model.TopicID) {
 
 // ReachStore says that a node has found the token in its store. The first one makes that the cluster's store. A
 // command with another token changes nothing, unless it replaces a store that no topic uses, or keeps the topics.
+// The pending purges go on in the new store only if the topics do.
 type ReachStore struct {
 	Node     model.NodeID `json:"node"`
 	Location string       `json:"location"`
@@ -114,6 +119,9 @@ type ReachStore struct {
 	Replaces string `json:"replaces,omitempty"`
 	// KeepsTopics says that the tiered topics go on in this store: it is a copy, or the other one is lost.
 	KeepsTopics bool `json:"keeps_topics,omitempty"`
+	// Manifests is Image.ManifestsDigest of the heads that a copy was checked against. The command changes nothing if
+	// they have other manifests by now. It is empty if nothing was checked. Older builds ignore it.
+	Manifests string `json:"manifests,omitempty"`
 	// ClockMs is Tier.ClockMs of the cluster that the store was taken over from, by which its records have their age.
 	ClockMs int64 `json:"clock_ms,omitempty"`
 }
@@ -125,16 +133,24 @@ func (c *ReachStore) decide(im *Image, _ Env) (Decision, error) {
 	if c.Location == "" || c.Token == "" {
 		return Decision{}, refusal.New(refusal.InvalidArgument, "remote store", "got no location or no token", "")
 	}
+	if c.Manifests != "" && c.Manifests != im.ManifestsDigest() {
+		return Decision{}, nil
+	}
 	reached := &StoreReached{Location: c.Location, Token: c.Token, Nodes: []model.NodeID{c.Node}}
+	d := Decision{Records: []Record{reached}}
 	switch t := im.Tier; {
-	case t == nil, t.Token == c.Replaces && (t.Topics.Len() == 0 || c.KeepsTopics):
+	case t == nil, t.Token == c.Replaces && c.KeepsTopics:
+	case t.Token == c.Replaces && t.Topics.Len() == 0:
+		// The purges end in the same batch, so that no image has them together with the new store.
+		for _, prefix := range t.Purges {
+			d.Records = append(d.Records, &PurgeEnded{Prefix: prefix})
+		}
 	case t.Token != c.Token, model.HasNode(t.Nodes, c.Node):
 		return Decision{}, nil
 	default:
 		members := slices.DeleteFunc(slices.Clone(t.Nodes), func(id model.NodeID) bool { return im.Nodes[id] == nil })
 		reached.Location, reached.Nodes = t.Location, model.SortNodes(append(members, c.Node))
 	}
-	d := Decision{Records: []Record{reached}}
 	if c.ClockMs > 0 && (im.Tier == nil || im.Tier.Topics.Len() == 0) {
 		d.Records = append(d.Records, &TierClockAdvanced{ClockMs: c.ClockMs})
 	}

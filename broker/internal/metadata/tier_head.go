@@ -1,6 +1,8 @@
 package metadata
 
 import (
+	"crypto/sha256"
+	"encoding/hex"
 	"fmt"
 	"strconv"
 
@@ -73,6 +75,19 @@ func (im *Image) StorePrefix(id model.Partition) string {
 		return s.prefix(id.Topic) + strconv.Itoa(int(id.Index)) + "/"
 	}
 	return ""
+}
+
+// ManifestsDigest is a checksum of the manifests that the heads name, and of whether each head is sure. It is never
+// empty.
+func (im *Image) ManifestsDigest() string {
+	var list []byte
+	for _, p := range im.SortedPartitions() {
+		if head := im.Head(p.ID); head != nil && !head.IsEmpty() {
+			list = fmt.Appendln(list, im.StorePrefix(p.ID)+head.Manifest, head.Unsure)
+		}
+	}
+	sum := sha256.Sum256(list)
+	return hex.EncodeToString(sum[:])
 }
 
 // HeadWriter is the leader that asks for the change of a head.

@@ -92,9 +92,16 @@ func (t *Tier) DiffersInRecords(before *Tier) bool {
 // IsPurged reports that the objects under a prefix are being deleted.
 func (t *Tier) IsPurged(prefix string) bool { return t != nil && slices.Contains(t.Purges, prefix) }
 
+// IsPurgedIn is IsPurged for the store with a token, which need not be the cluster's.
+func (t *Tier) IsPurgedIn(token, prefix string) bool { return t.HasToken(token) && t.IsPurged(prefix) }
+
+func storeChanged[S refusal.Named](subject S) error {
+	return refusal.New(refusal.StaleRevision, subject, "the cluster's remote store has changed", "try again")
+}
+
 // RestoreFromStore creates a topic whose records are objects that the store has already. Result: TopicResult.
 type RestoreFromStore struct {
-	// Token is that of the store in which the heads were found. It is not compared with ValidateOnly.
+	// Token is that of the store in which the heads were found. With ValidateOnly it may be any store's.
 	Token        string           `json:"token"`
 	Prefix       string           `json:"prefix"`
 	Topic        TopicDescription `json:"topic"`
@@ -144,11 +151,11 @@ func (c *RestoreFromStore) judge(im *Image) error {
 	switch t := im.TopicAt(c.Prefix); {
 	case len(c.Heads) == 0 || c.Prefix == "":
 		return refusal.New(refusal.InvalidArgument, c.Topic.Name, "got no partition or no prefix", "")
-	case !c.ValidateOnly && (im.Tier == nil || im.Tier.Token != c.Token):
-		return refusal.New(refusal.StaleRevision, c.Topic.Name, "the cluster's remote store has changed", "try again")
+	case !c.ValidateOnly && !im.Tier.HasToken(c.Token):
+		return storeChanged(c.Topic.Name)
 	case t != nil:
 		return refusal.New(refusal.TopicExists, t.Name, "the cluster has this topic, as "+t.Name.String(), "use it")
-	case im.Tier.IsPurged(c.Prefix):
+	case im.Tier.IsPurgedIn(c.Token, c.Prefix):
 		return refusal.New(refusal.TopicNotFound, c.Topic.Name, "the topic was deleted, and its objects are going",
 			"restore it from a backup")
 	}
@@ -187,11 +194,16 @@ func (r *ObjectsAdopted) apply(d *draft) {
 
 // PurgeFromStore has the objects of a topic deleted that the store has and the metadata has not.
 type PurgeFromStore struct {
+	// Token is that of the store in which the objects were seen. Older builds give none, and ignore it.
+	Token        string `json:"token,omitempty"`
 	Prefix       string `json:"prefix"`
 	ValidateOnly bool   `json:"validate_only,omitempty"`
 }
 
 func (c *PurgeFromStore) decide(im *Image, _ Env) (Decision, error) {
+	if c.Token != "" && !im.Tier.HasToken(c.Token) {
+		return Decision{}, storeChanged(c.Prefix)
+	}
 	if t := im.TopicAt(c.Prefix); t != nil {
 		return Decision{}, refusal.New(refusal.TopicExists, t.Name, fmt.Sprintf("these are the objects of %s", t.Name),
 			fmt.Sprintf("`ister admin topics delete %s` deletes the topic and its objects", t.Name))

@@ -66,8 +66,11 @@ func (nt *Manager) prove(ctx context.Context, im *metadata.Image, r *reaching, s
 	if err := nt.checkCopy(ctx, im, s); err != nil {
 		return err
 	}
+	// A node that was fenced and silent above may have returned to the original since, and uploaded there. The digest
+	// lets the controller see that. The next probe then asks that node again.
 	return nt.enter(ctx, im, &metadata.ReachStore{
 		Node: self, Location: r.location, Token: r.claim, Replaces: im.Tier.Token, KeepsTopics: true,
+		Manifests: im.ManifestsDigest(),
 	})
 }
 

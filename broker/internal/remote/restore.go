@@ -24,7 +24,9 @@ type StoreVisit struct {
 	close    func()
 	location string
 	owners   []model.ClusterID
-	isOwn    bool
+	// token is the cluster's at the start of the visit, if the store had its marker; otherwise it is empty. Commands
+	// carry it, since the cluster may change its store during the visit.
+	token string
 }
 
 // VisitStore opens the store at a location, or the cluster's for "". The caller closes it.
@@ -41,7 +43,10 @@ func (nt *Manager) VisitStore(ctx context.Context, location string) (*StoreVisit
 		return nil, refusal.New(refusal.InvalidArgument, "location", err.Error(), "correct it")
 	}
 	if v.owners, err = v.store.Visit(ctx); err == nil && im.Tier != nil && len(v.owners) == 1 {
-		v.isOwn, err = v.store.HasMarker(ctx, im.Cluster, im.Tier.Token)
+		var hasMarker bool
+		if hasMarker, err = v.store.HasMarker(ctx, im.Cluster, im.Tier.Token); hasMarker {
+			v.token = im.Tier.Token
+		}
 	}
 	if err != nil {
 		v.Close()
@@ -52,8 +57,10 @@ func (nt *Manager) VisitStore(ctx context.Context, location string) (*StoreVisit
 
 // Identity says where the store is, which clusters have markers in it, and whether this cluster uses it.
 func (v *StoreVisit) Identity() (location string, owners []model.ClusterID, isOwn bool) {
-	return v.location, v.owners, v.isOwn
+	return v.location, v.owners, v.isOwn()
 }
+
+func (v *StoreVisit) isOwn() bool { return v.token != "" }
 
 // Close ends the visit.
 func (v *StoreVisit) Close() { v.close() }
@@ -70,9 +77,11 @@ func (v *StoreVisit) failed(err error) error {
 	return refusal.New(refusal.StoreUnavailable, v.location, err.Error(), tier.Advice(err))
 }
 
-// Topics lists the topics in the store by name, without those that the cluster is purging.
+// Topics lists the topics in the store by name, without those that the cluster is purging there.
 func (v *StoreVisit) Topics(ctx context.Context) ([]tier.Topic, error) {
-	topics, err := v.node.storedTopics(ctx, v.store, func(string) bool { return true })
+	topics, err := storedTopics(ctx, v.store, func(prefix string) bool {
+		return !v.node.control.Image().Tier.IsPurgedIn(v.token, prefix)
+	})
 	return topics, v.failed(err)
 }
 
@@ -82,22 +91,21 @@ func (nt *Manager) unknownTopics(ctx context.Context, s *tier.Store) ([]tier.Top
 		return nil, nil
 	}
 	var known map[string]*metadata.Topic
-	return nt.storedTopics(ctx, s, func(prefix string) bool {
+	return storedTopics(ctx, s, func(prefix string) bool {
 		if known == nil { // The image must be newer than the listing.
 			known = nt.control.Image().TopicsByPrefix()
 		}
-		return known[prefix] == nil
+		return known[prefix] == nil && !nt.control.Image().Tier.IsPurged(prefix)
 	})
 }
 
-func (nt *Manager) storedTopics(ctx context.Context, s *tier.Store, isWanted func(string) bool) ([]tier.Topic, error) {
+func storedTopics(ctx context.Context, s *tier.Store, isWanted func(string) bool) ([]tier.Topic, error) {
 	catalog, err := s.Catalog(ctx, "")
 	if err != nil {
 		return nil, err
 	}
-	prefixes := slices.DeleteFunc(slices.Sorted(maps.Keys(catalog)), func(prefix string) bool {
-		return !isWanted(prefix) || nt.control.Image().Tier.IsPurged(prefix)
-	})
+	isUnwanted := func(prefix string) bool { return !isWanted(prefix) }
+	prefixes := slices.DeleteFunc(slices.Sorted(maps.Keys(catalog)), isUnwanted)
 	topics, errs := make([]tier.Topic, len(prefixes)), make([]error, len(prefixes))
 	parallel.Each(ReadsMax, len(prefixes), func(i int) {
 		d, err := s.Description(ctx, catalog, prefixes[i])
@@ -120,7 +128,7 @@ func (v *StoreVisit) LastHeartbeat(ctx context.Context) (time.Time, error) {
 // TakeOver makes the store of a cluster that is gone this cluster's.
 func (v *StoreVisit) TakeOver(ctx context.Context, isDryRun bool) error {
 	nt, im := v.node, v.node.control.Image()
-	if v.isOwn {
+	if v.isOwn() {
 		return nil
 	}
 	if len(v.owners) == 0 {
@@ -162,7 +170,7 @@ func (v *StoreVisit) TakeOver(ctx context.Context, isDryRun bool) error {
 // Replace switches the tiered topics to this store, even if it lacks their records.
 func (v *StoreVisit) Replace(ctx context.Context, isDryRun bool) error {
 	nt, im := v.node, v.node.control.Image()
-	if v.isOwn && v.location == im.Tier.Location {
+	if v.isOwn() && v.location == im.Tier.Location {
 		return nil
 	}
 	if im.Tier.IsUsed() {
@@ -206,7 +214,7 @@ func (nt *Manager) switchStore(ctx context.Context, im *metadata.Image, entry *m
 	if _, err := nt.control.Propose(ctx, entry); err != nil {
 		return err
 	}
-	if t := nt.control.Image().Tier; t == nil || t.Token != entry.Token {
+	if !nt.control.Image().Tier.HasToken(entry.Token) {
 		return refusal.New(refusal.StaleRevision, entry.Location, "the cluster's remote store has changed", "try again")
 	}
 	return nil
@@ -223,15 +231,12 @@ func (v *StoreVisit) Restore(
 		return nil, nil, err
 	}
 	command := &metadata.RestoreFromStore{
-		Prefix: prefix, Topic: *d, Heads: make([]metadata.Head, len(d.Starts)), ValidateOnly: isDryRun,
-	}
-	if v.isOwn {
-		command.Token = im.Tier.Token
+		Token: v.token, Prefix: prefix, Topic: *d, Heads: make([]metadata.Head, len(d.Starts)), ValidateOnly: isDryRun,
 	}
 	if name != nil {
 		command.Topic.Name = *name
 	}
-	mayWrite := !isDryRun && v.isOwn && im.TopicAt(prefix) == nil && !im.Tier.IsPurged(prefix)
+	mayWrite := !isDryRun && im.Tier.HasToken(v.token) && im.TopicAt(prefix) == nil && !im.Tier.IsPurged(prefix)
 	errs := make([]error, len(d.Starts))
 	parallel.Each(ReadsMax, len(d.Starts), func(i int) {
 		place := tier.Place{Prefix: fmt.Sprintf("%s%d/", prefix, i), Head: &metadata.Head{Epoch: model.NoEpoch}}
@@ -329,7 +334,7 @@ func (v *StoreVisit) readSpan(ctx context.Context, p tier.Place, from, to model.
 
 // Purge begins to delete the objects of a topic that the cluster does not know.
 func (v *StoreVisit) Purge(ctx context.Context, prefix string, isDryRun bool) (tier.Topic, error) {
-	if !v.isOwn {
+	if !v.isOwn() {
 		return tier.Topic{}, refusal.New(refusal.StoreUnavailable, v.location,
 			"the controller does not see the cluster's store there", "see `ister admin cluster health`")
 	}
@@ -344,7 +349,7 @@ func (v *StoreVisit) Purge(ctx context.Context, prefix string, isDryRun bool) (t
 		}
 	}
 	if err == nil {
-		err = v.node.beginPurge(ctx, prefix, isDryRun)
+		err = v.beginPurge(ctx, prefix, isDryRun)
 	}
 	return tier.Topic{Prefix: prefix, TopicDescription: d}, err
 }

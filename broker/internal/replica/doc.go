@@ -13,7 +13,8 @@
 //   - A node never leads an epoch that its log already holds records of, and
 //     follows nobody by metadata older than its log.
 //   - A follower never truncates below its high watermark when FlushSync,
-//     unless a person has accepted that loss (Partition.LossEpoch).
+//     unless a person has accepted that loss (Partition.LossEpoch). It then
+//     copies the whole log anew if compaction has removed a record before the cut.
 //
 // Before the first Assign after a start, the node must have registered and its
 // image must show that registration: older metadata may name leaders that lag

@@ -10,6 +10,10 @@ import (
 	"github.com/ister-mq/ister/broker/internal/replication"
 )
 
+// searchStepBytes bounds what a follower reads of its own log for one answer of the leader. A change of the log that
+// takes long counts as a stalled disk, and holds up assignments.
+const searchStepBytes = 4 << 20
+
 // FetchPosition is what to ask the leader next; the caller adds NodeEpoch, which
 // its registration gave it, and MaxBytes. False:
 // not a follower, or (with FlushSync) what was appended is not synced yet; ask
@@ -112,8 +116,17 @@ func (r *Replica) truncate(d FetchData) error {
 			"keep the data directories of all replicas and compare them with `ister admin verify`; if `topics recover` "+
 				"gave these records up, move this replica to another broker")
 	}
-	// Compaction may have dropped records in favour of those that are given up now, and only the leader has them.
-	if restart || isLossAccepted && to < r.log.CleanTo() {
+	if !restart && isLossAccepted && to < r.log.LogEnd() {
+		// Compaction may have dropped records in favour of those that are given up now, and only the leader has them.
+		// One that is under way cannot exchange a segment between the search and the cut, since the caller owns the
+		// log throughout, nor after the cut, which ends it.
+		hasHole, isDone, err := r.searchHole(to)
+		if err != nil || !isDone {
+			return err // The follower asks again, and the search goes on with the next answer.
+		}
+		restart = hasHole
+	}
+	if restart {
 		return r.restart(d)
 	}
 	if err := r.cfg.Change(func() error { return r.log.TruncateTo(to) }); err != nil {
@@ -121,6 +134,18 @@ func (r *Replica) truncate(d FetchData) error {
 	}
 	r.watermark = min(r.watermark, to, r.log.LogEnd()) // a gap that compaction left goes as a whole
 	return nil
+}
+
+// searchHole takes one step of the search for a record that the log lacks before an offset.
+func (r *Replica) searchHole(to model.Offset) (hasHole, isDone bool, err error) {
+	err = r.cfg.Change(func() (err error) {
+		hasHole, isDone, err = r.log.SearchHole(&r.holeSearch, to, searchStepBytes)
+		return err
+	})
+	if err != nil {
+		return false, false, fmt.Errorf("read %s before it is truncated to %d: %w", r.id, to, err)
+	}
+	return hasHole, isDone, nil
 }
 
 // restart empties the log and goes on at the leader's log start: all that the log held is

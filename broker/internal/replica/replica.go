@@ -68,6 +68,8 @@ type Replica struct {
 	partition *metadata.Partition // the newest, nil before the first Assign and once deleted
 	watermark model.Offset        // while not leading; the leader has its own
 
+	holeSearch segment.HoleSearch // before a truncation after an accepted loss
+
 	leader *replication.Leader // while RoleLeader
 	// leadingSince is the first epoch of an unbroken run of epochs that this node
 	// led: what it appended in any of them is still where it was.

@@ -66,6 +66,7 @@
 //	keymap.go        the newest offset of each key, in bounded memory
 //	exchange.go      a compacted segment, and how it takes the place of others
 //	clean.go         how far a log is compacted, and since when
+//	holes.go         whether records are missing, as after a compaction
 //	directory.go     MarkDeleted, Quarantine, Purge
 //	flusher.go       Flusher: rounds and waiters
 //	trickle.go       what the journal has goes to the segments little by little

@@ -79,6 +79,8 @@ func (v *Verifier) Sums(ctx context.Context, questions []verify.Question) []veri
 			switch {
 			case errors.Is(err, segment.ErrTooManyKeys):
 				a.Unable = err.Error()
+			case errors.Is(err, segment.ErrClosed):
+				a.Fault = verify.NotOpen
 			case err != nil:
 				a.Fault = err.Error()
 				if l := v.host.local(q.Partition); l != nil && isDamage(err) {

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/record"
 	"github.com/ister-mq/ister/broker/internal/vfs"
 )
@@ -94,6 +95,50 @@ func TestSumsAreOfTheFile(t *testing.T) {
 			}
 			if got, err := sums(l); !errors.As(err, new(*CorruptError)) {
 				t.Fatalf("the sums of a damaged file are %v, %v", got, err)
+			}
+		})
+	}
+}
+
+// Records may be deleted at any read of a comparison. The sums are then those of the log before, or of what is left.
+func TestSumsOutliveADeletion(t *testing.T) {
+	const records = 100
+	for name, sums := range map[string]func(*Log) ([]uint64, error){
+		"by batch": func(l *Log) ([]uint64, error) { return l.Sums(0, records, records) },
+		"by key":   func(l *Log) ([]uint64, error) { return l.KeySums(0, records, records, records) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			for seed := range uint64(30) {
+				random := rand.New(rand.NewPCG(seed, 3))
+				disk := vfs.NewFaulty(newMemory(t))
+				l := mustOpen(t, testConfig(disk))
+				for i := range records {
+					rec := record.Rec{Key: fmt.Append(nil, i), Value: []byte("value")}
+					mustAppend(t, l, record.Build(record.BuildOptions{}, rec), 0)
+				}
+				before, errBefore := sums(l)
+				if err := errors.Join(errBefore, l.Sync()); err != nil {
+					t.Fatal(err)
+				}
+
+				readsLeft, to := 1+random.IntN(3), model.Offset(1+random.IntN(records))
+				var errDelete error
+				disk.Delay(func(op vfs.Op, _ string) {
+					if op != vfs.OpRead {
+						return
+					}
+					if readsLeft--; readsLeft == 0 {
+						errDelete = l.DeleteTo(to)
+					}
+				})
+				got, errDuring := sums(l)
+				after, errAfter := sums(l)
+				if err := errors.Join(errDelete, errDuring, errAfter); err != nil || l.LogStart() != to {
+					t.Fatalf("seed %d: the log starts at %d, expected %d; error: %v", seed, l.LogStart(), to, err)
+				}
+				if !slices.Equal(got, before) && !slices.Equal(got, after) {
+					t.Fatalf("seed %d: got %v, expected %v or %v", seed, got, before, after)
+				}
 			}
 		})
 	}

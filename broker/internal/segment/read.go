@@ -97,7 +97,12 @@ func (l *Log) whileSteady(read func() error) error {
 		l.mu.Lock()
 		generation := l.generation
 		l.mu.Unlock()
-		if err := read(); err == nil || !l.cutSince(generation, err) {
+		err := read()
+		// The read begins inside the log, so only a deletion or a cut can have left it outside.
+		l.mu.Lock()
+		isLeftOutside := generation != l.generation && refusal.Is(err, refusal.OffsetOutOfRange)
+		l.mu.Unlock()
+		if err == nil || !isLeftOutside && !l.cutSince(generation, err) {
 			return err
 		}
 	}

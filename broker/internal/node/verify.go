@@ -3,7 +3,6 @@ package node
 import (
 	"context"
 	"fmt"
-	"slices"
 	"sync"
 	"time"
 
@@ -61,7 +60,7 @@ func (b *backend) Verify(ctx context.Context, comparisons []adminapi.Comparison)
 	b.verifyStored(ctx, comparisons)
 }
 
-// compareReplica is dataplane.Config.CompareReplica. It is enough that one other replica has the same records.
+// compareReplica is dataplane.Config.CompareReplica.
 func (n *Node) compareReplica(ctx context.Context, id model.Partition) (isSame, isKnown bool) {
 	b := &backend{Plane: n.control, n: n}
 	self, _ := n.control.Self()
@@ -70,14 +69,11 @@ func (n *Node) compareReplica(ctx context.Context, id model.Partition) (isSame, 
 		for look := 1; len(left) > 0 && look <= looksMax; look++ {
 			left = b.compare(ctx, left)
 		}
-		switch {
-		case c.Gone || c.Stale:
+		if c.Gone || c.Stale {
 			return false, false
-		case !slices.Contains(c.Result.Agree, self) || len(c.Result.Agree) < 2:
-			differs := func(p verify.Problem) bool { return p.Code == verify.ReplicasDiffer }
-			return false, slices.ContainsFunc(c.Result.Problems, differs)
-		case !c.Result.More:
-			return true, true
+		}
+		if isSame, isKnown = c.Result.Matches(self); !isSame || !c.Result.More {
+			return isSame, isKnown
 		}
 	}
 	return false, false

@@ -192,19 +192,27 @@ func (c *Check) again(start model.Offset) {
 }
 
 func (c *Check) compare(q Question, answers map[model.NodeID]Answer) {
+	isUnequal := func(id model.NodeID) bool { return !slices.Equal(answers[id].Sums, answers[c.compared[0]].Sums) }
+	if c.parts == 1 && slices.ContainsFunc(c.compared, isUnequal) {
+		// One checksum gets no vote: replicas that differ in different places would each have their own.
+		c.parts = SumsMax
+		c.ask(q.From, q.To)
+		return
+	}
 	for _, id := range c.compared {
-		from, to, differs := c.difference(q, answers, id)
+		from, to, differs, isTied := c.difference(q, answers, id)
 		switch {
-		case !differs:
-		case c.parts == 1:
-			c.parts = SumsMax
-			c.ask(q.From, q.To)
-			return
-		case c.refining < 0:
+		case c.refining >= 0:
+			if differs && c.result.Problems[c.refining].Node == id {
+				c.result.Problems[c.refining].From = from
+			}
+		case differs:
 			c.widths[len(c.result.Problems)] = q.Step
 			c.result.Problems = append(c.result.Problems, Problem{Code: ReplicasDiffer, Node: id, From: from, To: to, Remedy: c.remedy(id)})
-		case c.result.Problems[c.refining].Node == id:
-			c.result.Problems[c.refining].From = from
+		case isTied:
+			c.unknown(id, refusal.UnknownHealth,
+				"holds other records than another replica, and neither a majority nor the leader says which is right",
+				"keep the data directories of all replicas, mend what is reported of the leader, then verify again")
 		}
 	}
 	if c.refining >= 0 {
@@ -226,25 +234,14 @@ func (c *Check) narrow() {
 	}
 }
 
-// difference is the range in which a replica differs from what most hold. Where as
-// many hold one thing as the other, the leader is taken to be right.
-func (c *Check) difference(q Question, answers map[model.NodeID]Answer, id model.NodeID) (from, to model.Offset, differs bool) {
+// difference is the range in which a replica differs from what most hold. isTied reports a part in which it is one of
+// several that may be right.
+func (c *Check) difference(
+	q Question, answers map[model.NodeID]Answer, id model.NodeID,
+) (from, to model.Offset, differs, isTied bool) {
 	for i := range q.Sums() {
-		votes := map[uint64]int{}
-		for _, other := range c.compared {
-			votes[answers[other].Sums[i]]++
-		}
-		mine, leads := answers[id].Sums[i], uint64(0)
-		if a, ok := answers[c.partition.Leader]; ok && len(a.Sums) > i {
-			leads = a.Sums[i]
-		}
-		right := true
-		for sum, n := range votes {
-			if sum != mine && (n > votes[mine] || n == votes[mine] && sum == leads) {
-				right = false
-			}
-		}
-		if right {
+		if winners := c.winners(answers, i); slices.Contains(winners, answers[id].Sums[i]) {
+			isTied = isTied || len(winners) > 1
 			continue
 		}
 		if !differs {
@@ -252,7 +249,27 @@ func (c *Check) difference(q Question, answers map[model.NodeID]Answer, id model
 		}
 		to = min(q.To, q.From+model.Offset(int64(i+1)*q.Step))
 	}
-	return from, to, differs
+	return from, to, differs, isTied
+}
+
+// winners are the checksums of a part that most replicas have, in no order. If the leader's is one of them, the leader
+// is taken to be right.
+func (c *Check) winners(answers map[model.NodeID]Answer, part int) (sums []uint64) {
+	votes, most := map[uint64]int{}, 0
+	for _, id := range c.compared {
+		sum := answers[id].Sums[part]
+		votes[sum]++
+		most = max(most, votes[sum])
+	}
+	if leader := c.partition.Leader; model.HasNode(c.compared, leader) && votes[answers[leader].Sums[part]] == most {
+		return []uint64{answers[leader].Sums[part]}
+	}
+	for sum, n := range votes {
+		if n == most {
+			sums = append(sums, sum)
+		}
+	}
+	return sums
 }
 
 // word says in a sentence what each difference is.

@@ -2,6 +2,8 @@ package verify
 
 import (
 	"fmt"
+	"maps"
+	"math/rand/v2"
 	"reflect"
 	"slices"
 	"strings"
@@ -189,6 +191,93 @@ func TestReplicaThatIsNotOpenIsUnknown(t *testing.T) {
 		for _, r := range []Result{late.Result(), Begin(partition(), false, extents, 0, 1<<40).Result()} {
 			if len(r.Problems) == 0 || slices.ContainsFunc(r.Problems, Problem.Known) || slices.Contains(r.Agree, id) {
 				t.Errorf("node %d: %+v", id, r)
+			}
+		}
+	}
+}
+
+// compareWithout compares all replicas, of which some say how far they reach but give no sums. Node 1 leads.
+func (c copies) compareWithout(silent ...model.NodeID) Result {
+	all := slices.Sorted(maps.Keys(c))
+	check := Begin(&metadata.Partition{Leader: 1, Replicas: all, ISR: all}, false, c.extents(), 0, 1<<40)
+	for check.Question() != nil {
+		answers := c.answer(*check.Question(), check.Asked())
+		for _, id := range silent {
+			delete(answers, id)
+		}
+		check.Take(answers)
+	}
+	return check.Result()
+}
+
+// Over the whole range each follower has another sum, but in each part most of them have the same.
+func TestDifferencesAreFoundWithoutTheLeader(t *testing.T) {
+	c := written(100_000)
+	c[4] = slices.Clone(c[1])
+	c[2][10]++
+	c[3][90_000]++
+	r := c.compareWithout(1)
+	found := map[model.NodeID]model.Offset{}
+	for _, p := range r.Problems {
+		if p.Code == ReplicasDiffer {
+			found[p.Node] = p.From
+		}
+	}
+	if !maps.Equal(found, map[model.NodeID]model.Offset{2: 10, 3: 90_000}) || !slices.Equal(r.Agree, []model.NodeID{4}) {
+		t.Fatalf("%+v", r)
+	}
+}
+
+// Neither of two followers is called right or wrong while the leader is silent.
+func TestATieWithoutTheLeaderIsUnknown(t *testing.T) {
+	c := written(1000)
+	c[2][10]++
+	r := c.compareWithout(1)
+	if len(r.Agree) != 0 || len(r.Problems) != 3 || slices.ContainsFunc(r.Problems, Problem.Known) {
+		t.Fatalf("%+v", r)
+	}
+}
+
+// A log with a note of a fork is set aside when it is known to differ.
+func TestAnotherReplicasDifferenceSaysNothingOfASilentOne(t *testing.T) {
+	c := written(1000)
+	c[3][10]++
+	if isSame, isKnown := c.compareWithout(2).Matches(2); isSame || isKnown {
+		t.Fatalf("same: %v, known: %v", isSame, isKnown)
+	}
+}
+
+// Whoever differs and whoever is silent: replicas that are said to agree are equal, equal replicas are said to agree,
+// and nothing is known of a silent one.
+func TestOnlyEqualReplicasAgree(t *testing.T) {
+	const records = 300
+	for seed := range uint64(2000) {
+		random := rand.New(rand.NewPCG(seed, 1))
+		places := []int{random.IntN(records), random.IntN(records), random.IntN(records)}
+		c := copies{}
+		var silent, heard []model.NodeID
+		for id := range model.NodeID(2 + random.IntN(5)) {
+			c[id+1] = make([]uint64, records)
+			for range random.IntN(3) {
+				c[id+1][places[random.IntN(len(places))]]++
+			}
+			if random.IntN(4) == 0 {
+				silent = append(silent, id+1)
+			} else {
+				heard = append(heard, id+1)
+			}
+		}
+		areEqual := func(ids []model.NodeID) bool {
+			return !slices.ContainsFunc(ids, func(id model.NodeID) bool { return !slices.Equal(c[id], c[ids[0]]) })
+		}
+
+		r := c.compareWithout(silent...)
+		if !areEqual(r.Agree) || areEqual(heard) && !slices.Equal(r.Agree, heard) {
+			t.Fatalf("seed %d: %+v", seed, r)
+		}
+		for _, id := range silent {
+			if isSame, isKnown := r.Matches(id); isSame || isKnown {
+				t.Fatalf("seed %d: node %d gave no sums, but same: %v, known: %v", seed, id, isSame, isKnown)
 			}
 		}
 	}

@@ -13,7 +13,8 @@
 // start is in the remote store, whose records are read and checked by themselves.
 //
 // What is unknown is never called equal: a replica that does not answer, or that
-// is still catching up, is listed with the reason.
+// is still catching up, is listed with the reason. So are replicas that differ
+// when neither a majority nor the leader says which is right.
 //
 //	verify.go  Extent, Question, Answer, Result: the values
 //	check.go   Check: the comparison of one partition, question by question

@@ -105,3 +105,14 @@ func (p Problem) Known() bool {
 func (r Result) Differs() bool {
 	return slices.ContainsFunc(r.Problems, func(p Problem) bool { return p.Code == ReplicasDiffer })
 }
+
+// Matches reports whether at least one other replica has the same records as that of a node. Nothing is known of a
+// replica that was not compared, or had no other to be compared with.
+func (r Result) Matches(id model.NodeID) (isSame, isKnown bool) {
+	if !slices.Contains(r.Agree, id) {
+		differs := func(p Problem) bool { return p.Node == id && p.Code == ReplicasDiffer }
+		return false, slices.ContainsFunc(r.Problems, differs)
+	}
+	isSame = len(r.Agree) > 1
+	return isSame, isSame || r.Differs()
+}

@@ -30,6 +30,10 @@ func (p *Plane) isOpening(id model.Partition) bool {
 	if newest == done || !p.ready.Load() {
 		return false
 	}
+	// A replica gets its role before the image is done, which may take long if other logs have to be opened.
+	if l := p.local(id); l != nil && l.leads.Load() {
+		return false
+	}
 	self, _ := p.control.Self()
 	state, before := newest.Partition(id), done.Partition(id)
 	return state != nil && state.Leader == self && (before == nil || before.Leader != self)
@@ -44,7 +48,8 @@ func (p *Plane) isUnknownEpoch(id model.Partition, epoch model.LeaderEpoch) bool
 	return state != nil && epoch > state.LeaderEpoch && p.control.LeaseValid()
 }
 
-// awaitImages waits until none of n queries is pending, for at most limit. It looks again after each image.
+// awaitImages waits until none of n queries is pending, for at most limit. It looks again when roles have
+// changed, and after each image.
 func (p *Plane) awaitImages(ctx context.Context, limit time.Duration, n int, isPending func(i int) bool) {
 	var timeout <-chan time.Time
 	for {

@@ -223,7 +223,7 @@ type Plane struct {
 	cachePool     *segment.CachePool
 	resting       atomic.Int32  // polls over many partitions, between two looks
 	unpacking     chan struct{} // holds a token for each look-up by time: batches may unpack to a lot
-	news          sleep.Signal  // fires when another image was carried out
+	news          sleep.Signal  // fires when an image has changed the roles, and when it was carried out
 	pacer         *pacer
 	clientLoad    *loadGauge
 	quotas        atomic.Pointer[replicaQuotas]

@@ -186,6 +186,7 @@ func (r *reconciler) reconcile(old, im *metadata.Image) {
 	p.quotas.Store(p.quotas.Load().next(im, self, change))
 	// Producers wait for the roles of open replicas. So these come before all that waits for the disk.
 	missing, gone := r.changeRoles(old, im, self, partitions)
+	p.news.Fire()
 	r.openNew(im, self, missing)
 	if p.ctx.Err() != nil {
 		r.discardAll(im, self, gone) // Nobody else would close their logs.

@@ -57,7 +57,7 @@ func lagTools() []tool {
 		doc: "List consumer groups with their lag. With group_id: why it lags, and its lag by partition.",
 		arguments: []argument{
 			{name: "group_id", kind: kindString, doc: "one group; left out: all", bytesMax: groupIDMax},
-			{name: "watch_s", kind: kindInteger, doc: "seconds to watch it", min: 1, max: 30, fallback: watchDefault},
+			{name: "watch_s", kind: kindInteger, doc: "seconds, at most", min: 1, max: 30, fallback: watchDefault},
 		},
 		result: typeSchema[lagReport](), run: reportLag,
 	}}

@@ -5,9 +5,9 @@
 # shellcheck source=.ci/lib.sh
 . .ci/lib.sh
 
-# Each set of build settings costs a compilation of everything. These are the settings of the released binaries, so
-# tests, binaries and the simulator share one. -count=1 keeps results of earlier runs out of this one.
-GOFLAGS="$(go env GOFLAGS) -trimpath -count=1"
+# Each set of build settings costs a compilation of everything. These are those of the Makefile, so tests, binaries
+# and the simulator share one. -count=1 keeps results of earlier runs out of this one.
+GOFLAGS="$(go env GOFLAGS) -trimpath -gcflags=all=-dwarf=false -count=1"
 export GOFLAGS CGO_ENABLED=0
 
 # An inconclusive run says nothing about the brokers, so it is run again. A failure counts at once.

@@ -377,11 +377,8 @@ func between(least, most int, field func(*Config) *int) func(*Config, string) er
 // scaleDownAfter takes no time that is shorter than the load figure's own window.
 func scaleDownAfter(c *Config, v string) error {
 	d, err := userinput.Duration(v)
-	if err != nil {
-		return err
-	}
-	if d < 5*time.Second || d > 7*24*time.Hour {
-		return errors.New("expected a time from 5s to 168h")
+	if err != nil || d < 5*time.Second || d > 7*24*time.Hour {
+		return errors.New("expected a time from 5s to 168h, such as 30m")
 	}
 	c.ScaleDownAfter = d
 	return nil

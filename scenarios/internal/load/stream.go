@@ -136,6 +136,9 @@ func (s *Stream) Send(ctx context.Context, b Batch) (Sent, error) {
 	err = producer.Flush(ctx)
 	producer.Close() // ends what is left as unknown, but does not wait for those promises
 	promises.Wait()
+	if err == nil && out.Acked < out.Sent {
+		err = ctx.Err() // Its end may have failed the records before Flush noticed it.
+	}
 	if err != nil {
 		return out, fmt.Errorf("stream %s: %d of %d records had no answer: %w", s.id, out.Unknown, out.Sent, err)
 	}

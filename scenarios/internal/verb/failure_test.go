@@ -189,6 +189,9 @@ func TestNoVerbPassesOnABrokenCluster(t *testing.T) {
 	for _, name := range (verb.Registry{}).Names() {
 		c := needNoCluster[name]
 		c.use, c.timeout = name, "200ms"
+		if name == "message.produce" { // Its client gives up after 200 ms, and the runner then tries to read for minutes.
+			c.timeout = "20ms"
+		}
 		v, _ := verb.Lookup(name)
 		if f, ok := v.Inputs.Field("broker"); ok && !f.Required && isUndo(name) {
 			c.with = map[string]any{"broker": "b2"}

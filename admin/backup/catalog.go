@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -15,15 +16,16 @@ import (
 const (
 	// idLayout is the form of a backup's id.
 	idLayout = "20060102T150405.000Z"
-	// renamedBytesMax bounds the size of a file with an unexpected name that is read to see whether it is a renamed
-	// manifest.
+	// A file with an unexpected name is read to see whether it is a renamed manifest. If it is larger than
+	// renamedBytesMax, its first headBytes have to name the format first, as those of a manifest do.
 	renamedBytesMax = 2 * chunkBytes
+	headBytes       = 128
 )
 
 // catalog is one listing of the folder that holds the manifests. The folder may be shared with other programs.
 type catalog struct {
 	ids    []string // of manifests that are named as Create names them, the oldest first
-	others []string // of other JSON files: foreign ones, or manifests that somebody renamed
+	others []Object // other JSON files: foreign ones, or manifests that somebody renamed; named as ids are
 	leases []leaseEntry
 }
 
@@ -39,8 +41,8 @@ func listCatalog(ctx context.Context, store Store) (catalog, error) {
 			out.leases = append(out.leases, e)
 		} else if _, ok := parseID(id); ok && isJSON {
 			out.ids = append(out.ids, id)
-		} else if isJSON && !strings.Contains(id, "/") && o.Bytes <= renamedBytesMax {
-			out.others = append(out.others, id)
+		} else if isJSON && !strings.Contains(id, "/") {
+			out.others = append(out.others, Object{Name: id, Bytes: o.Bytes})
 		}
 	}
 	return out, nil
@@ -78,23 +80,48 @@ func (c catalog) live(kind leaseKind) []leaseEntry {
 	})
 }
 
-// renamed returns the files in c.others that are really manifests.
+// liveOn gives those of them that name a backup, or that name none if id is empty.
+func (c catalog) liveOn(kind leaseKind, id string) []leaseEntry {
+	return slices.DeleteFunc(c.live(kind), func(e leaseEntry) bool { return e.backup != id })
+}
+
+// renamed returns the files in c.others that are really manifests. It skips those that this user may not read, which
+// pruning must not do.
 func (c catalog) renamed(ctx context.Context, store Store) ([]string, error) {
 	var out []string
-	for _, id := range c.others {
-		whole, err := store.Get(ctx, manifests+id+suffix, nil)
-		if errors.Is(err, ErrNotFound) || client.IsReason(err, ReasonStoreDenied) {
-			continue
-		}
-		if err != nil {
+	for _, other := range c.others {
+		isCopy, err := isManifest(ctx, store, other)
+		if err != nil && !client.IsReason(err, ReasonStoreDenied) {
 			return nil, err
 		}
-		var head struct{ Manifest struct{ Format string } }
-		if json.Unmarshal(whole, &head) == nil && head.Manifest.Format == formatName {
-			out = append(out, id)
+		if isCopy {
+			out = append(out, other.Name)
 		}
 	}
 	return out, nil
+}
+
+// isManifest reports whether one of the other JSON files is a manifest. A file that is gone is none.
+func isManifest(ctx context.Context, store Store, other Object) (bool, error) {
+	name := manifests + other.Name + suffix
+	if s, ok := store.(headReader); ok && other.Bytes > renamedBytesMax {
+		head, err := s.head(ctx, name, headBytes)
+		if err == nil && !bytes.Contains(head, []byte(formatName)) {
+			return false, nil
+		}
+		if err != nil && !errors.Is(err, ErrNotFound) {
+			return false, err
+		}
+	}
+	whole, err := store.Get(ctx, name, nil)
+	if errors.Is(err, ErrNotFound) {
+		return false, nil
+	}
+	if err != nil {
+		return false, err
+	}
+	var head struct{ Manifest struct{ Format string } }
+	return json.Unmarshal(whole, &head) == nil && head.Manifest.Format == formatName, nil
 }
 
 // IDs lists the backups at a backup location, oldest first. It ignores the files of other programs.

@@ -27,7 +27,10 @@ import (
 //
 //	backup  no chunk is deleted;
 //	read    backup ID is kept;
-//	sweep   no backup begins, for a minute at most. Its holder deletes for at most 45 s under one lease.
+//	sweep   without an ID, its holder deletes chunks, and no backup begins;
+//	        with an ID, its holder may delete that manifest, and no reading of that backup begins.
+//
+// The holder of a sweep lease deletes for at most 45 s under it, and the others wait for a minute at most.
 //
 // A backup checks that all its chunks are there before it writes its manifest, so an expired lease cannot produce a
 // broken backup.
@@ -40,9 +43,13 @@ const (
 	renewEvery = 2 * time.Minute
 	// releaseFor bounds the removal of a lease, which also has to happen after Ctrl-C.
 	releaseFor = 5 * time.Second
+	// A reader tries readLeaseAttempts times to write its lease. The pause begins with readLeasePause, and doubles.
+	readLeaseAttempts = 5
+	readLeasePause    = 250 * time.Millisecond
 
-	// A round of a sweep starts deletions for sweepFor, and abandons them after sweepLimit. A backup waits at most
-	// sweepWait for the round to end. Each side measures on its own monotonic clock, so wall clocks play no part here.
+	// A round of a sweep starts deletions for sweepFor, and abandons them after sweepLimit. The removal of a
+	// manifest has that limit too. A backup or a reader waits at most sweepWait for their end. Each side measures on its
+	// own monotonic clock, so wall clocks play no part here.
 	sweepFor   = 15 * time.Second
 	sweepLimit = 45 * time.Second
 	sweepWait  = time.Minute
@@ -55,7 +62,7 @@ type leaseKind string
 const (
 	leaseBackup leaseKind = "backup" // makes a backup, which may come to name any chunk
 	leaseRead   leaseKind = "read"   // restores or verifies one backup
-	leaseSweep  leaseKind = "sweep"  // deletes the chunks that no manifest names
+	leaseSweep  leaseKind = "sweep"  // deletes one manifest, or the chunks that no manifest names
 )
 
 var leaseName = regexp.MustCompile(`^` + regexp.QuoteMeta(leases) + `(backup|read|sweep)-([A-Z2-7]+)-(\d+)-([^/]*)$`)
@@ -65,7 +72,7 @@ type leaseEntry struct {
 	kind    leaseKind
 	holder  string // random, and the same in each renewal
 	expires time.Time
-	backup  string // the id of the backup that is made or read
+	backup  string // the id of the backup that is made, read or removed
 }
 
 func (e leaseEntry) name() string {
@@ -135,6 +142,9 @@ func (l *lease) release(ctx context.Context) {
 	l.written = slices.DeleteFunc(l.written, func(name string) bool { return l.store.Delete(ctx, name) == nil })
 }
 
+// abandon leaves the objects of the lease in the store, as a process does that dies.
+func (l *lease) abandon() { l.written = nil }
+
 // beginBackup takes the lease of a new backup, and chooses its id, which is lease.backup. After it returns, no chunk is
 // deleted until the lease is released.
 func beginBackup(ctx context.Context, store Store) (*lease, error) {
@@ -177,19 +187,25 @@ func (l *lease) excludeSweeps(ctx context.Context) (catalog, error) {
 	if err := l.renew(ctx); err != nil {
 		return catalog{}, err
 	}
-	found, err := listCatalog(ctx, l.store)
-	awaited := found.live(leaseSweep)
+	return awaitSweeps(ctx, l.store, "")
+}
+
+// awaitSweeps waits for the sweep leases that a listing shows now: those on the manifest of a backup, or those on the
+// chunks if id is empty. It returns the last listing.
+func awaitSweeps(ctx context.Context, store Store, id string) (catalog, error) {
+	found, err := listCatalog(ctx, store)
+	awaited := found.liveOn(leaseSweep, id)
 	for began := time.Now(); err == nil && len(awaited) > 0; {
 		if time.Since(began) >= sweepWait {
 			for _, e := range awaited {
-				_ = l.store.Delete(ctx, e.name()) // Its holder died. If the lease stays, the next backup waits as well.
+				_ = store.Delete(ctx, e.name()) // Its holder died. If the lease stays, the next command waits as well.
 			}
 			break
 		}
 		if sleep.For(ctx, sweepPoll) != nil {
 			return catalog{}, context.Cause(ctx)
 		}
-		found, err = listCatalog(ctx, l.store)
+		found, err = listCatalog(ctx, store)
 		awaited = slices.DeleteFunc(awaited, func(e leaseEntry) bool { return !slices.Contains(found.leases, e) })
 	}
 	return found, err
@@ -224,17 +240,37 @@ func (l *lease) commit(ctx context.Context, m *Manifest) error {
 	return m.save(ctx, l.store)
 }
 
-// beginReading keeps a backup from being pruned until the lease is released. If the store is read-only, it goes on
-// without a lease, because a restore must not need write access.
+// beginReading keeps a backup from being pruned until the lease is released.
 func beginReading(ctx context.Context, store Store, id string) (*lease, error) {
 	l := newLease(store, leaseRead, id)
-	_ = l.renew(ctx)
-	// Pruning deletes a manifest before it checks the leases for the last time. So if this manifest still exists, its
-	// chunks will stay.
-	if err := checkExists(ctx, store, id); err != nil {
+	err := l.excludeRemoval(ctx)
+	if err == nil {
+		// This takes a listing of its own. One that ran during a removal may show the manifest, and not the sweep lease.
+		err = checkExists(ctx, store, id)
+	}
+	if err != nil {
 		l.release(ctx)
 		return nil, err
 	}
 	l.keepRenewing(ctx)
 	return l, nil
+}
+
+// excludeRemoval writes the lease of a reader, and waits for every removal of its backup that began without seeing the
+// lease. If the store takes no writes, the reader goes on without one, since a restore must not need write access.
+func (l *lease) excludeRemoval(ctx context.Context) error {
+	for attempt := 1; ; attempt++ {
+		switch err := l.renew(ctx); {
+		case err == nil:
+			_, err := awaitSweeps(ctx, l.store, l.backup)
+			return err
+		case isUnwritable(err):
+			return nil
+		case attempt == readLeaseAttempts:
+			return unprotected(l.backup, err)
+		}
+		if sleep.For(ctx, readLeasePause<<(attempt-1)) != nil {
+			return context.Cause(ctx)
+		}
+	}
 }

@@ -32,9 +32,15 @@ type Pruned struct {
 // complete backup stays, and so does the best one of a series that never had a complete backup.
 //
 // Prune may run concurrently with Create, Restore, Verify and itself, in any process. A backup that is being read
-// stays, and so does every object that this package did not write.
+// stays, and so does every object that this package did not write. Prune fails while it may not read a JSON file beside
+// the manifests, since that may be a copy of one.
 func Prune(ctx context.Context, store Store, keep int) (Pruned, error) {
-	return prune(ctx, store, keep, func(*Manifest) bool { return false })
+	p := &pruning{
+		store:       store,
+		isSpared:    func(*Manifest) bool { return false },
+		isRestoring: func(context.Context, string) (bool, error) { return false, nil },
+	}
+	return p.run(ctx, keep)
 }
 
 // PruneSeries is Prune for the backups that Create makes with the same arguments, so that schedules which share a store
@@ -49,19 +55,31 @@ func PruneSeries(ctx context.Context, o Options, topics []string, keep int) (Pru
 		return Pruned{}, err
 	}
 	own := &Manifest{Cluster: status.GetClusterId(), Only: slices.Clone(topics), Schedule: o.Schedule}
-	restoring := map[string]bool{}
 	for _, t := range listed.GetTopics() {
 		for i, name := range topics {
 			if name == t.GetKafkaName() {
 				own.Only[i] = t.GetName()
 			}
 		}
-		id, _, _ := strings.Cut(t.GetConfig()[settingBackup], " ")
-		restoring[id] = true
 	}
 	slices.Sort(own.Only)
 	own.Only = slices.Compact(own.Only)
-	return prune(ctx, o.Store, keep, func(m *Manifest) bool { return m.series() != own.series() || restoring[m.ID] })
+	p := &pruning{
+		store:       o.Store,
+		isSpared:    func(m *Manifest) bool { return m.series() != own.series() },
+		isRestoring: o.isRestoring,
+	}
+	return p.run(ctx, keep)
+}
+
+// isRestoring reports whether the cluster has a topic whose restore from a backup is unfinished.
+func (o Options) isRestoring(ctx context.Context, id string) (bool, error) {
+	listed, err := o.Admin.Topics.ListTopics(ctx, &adminv1.ListTopicsRequest{})
+	needsBackup := func(t *adminv1.Topic) bool {
+		origin, _, _ := strings.Cut(t.GetConfig()[settingBackup], " ")
+		return origin == id
+	}
+	return slices.ContainsFunc(listed.GetTopics(), needsBackup), err
 }
 
 // series returns a key that is the same for backups that replace each other.
@@ -83,6 +101,11 @@ func (m *Manifest) addChunks(to map[string]bool) {
 // pruning is one run of Prune.
 type pruning struct {
 	store Store
+	// isSpared reports a backup that this run may not remove, however old it is.
+	isSpared func(*Manifest) bool
+	// isRestoring reports a backup whose restore is unfinished, whether it runs or not.
+	isRestoring func(ctx context.Context, id string) (bool, error)
+
 	// seen has the file names of the manifests that were read. needed has the chunks of the backups that stay.
 	seen   map[string]bool
 	needed map[string]bool
@@ -91,29 +114,28 @@ type pruning struct {
 	out     Pruned
 }
 
-func prune(ctx context.Context, store Store, keep int, isSpared func(*Manifest) bool) (Pruned, error) {
+func (p *pruning) run(ctx context.Context, keep int) (Pruned, error) {
 	if keep < 1 {
 		return Pruned{}, invalid("backups to keep", strconv.Itoa(keep), "1 or more")
 	}
-	p := &pruning{store: store, seen: map[string]bool{}, needed: map[string]bool{}, staying: map[string]bool{}}
+	p.seen, p.needed, p.staying = map[string]bool{}, map[string]bool{}, map[string]bool{}
 	p.out.Backups = []string{}
-	found, err := listCatalog(ctx, store)
+	found, err := listCatalog(ctx, p.store)
 	if err != nil {
 		return p.out, err
 	}
-	old, err := p.choose(ctx, found, keep, isSpared)
+	old, err := p.choose(ctx, found, keep)
 	if err != nil {
 		return p.out, err
 	}
 	for _, id := range old {
-		if err := store.Delete(ctx, manifests+id+suffix); err != nil {
+		if err := p.remove(ctx, id); err != nil {
 			return p.out, err
 		}
-		p.out.Backups = append(p.out.Backups, id)
 	}
 	for _, e := range found.leases {
 		if time.Now().After(e.expires) {
-			if err := store.Delete(ctx, e.name()); err != nil {
+			if err := p.store.Delete(ctx, e.name()); err != nil {
 				return p.out, err
 			}
 		}
@@ -126,13 +148,8 @@ func prune(ctx context.Context, store Store, keep int, isSpared func(*Manifest) 
 	return p.out, err
 }
 
-// choose returns the backups to delete, oldest first, and records the chunks that the other backups need.
-func (p *pruning) choose(ctx context.Context, found catalog, keep int,
-	isSpared func(*Manifest) bool) ([]string, error) {
-	isRead := map[string]bool{}
-	for _, e := range found.live(leaseRead) {
-		isRead[e.backup] = true
-	}
+// choose returns the backups that newer ones replace, oldest first, and records the chunks that the other backups need.
+func (p *pruning) choose(ctx context.Context, found catalog, keep int) ([]string, error) {
 	var old []string
 	newer := map[string][]extent{} // of the backups that stay, by series
 	for i, id := range slices.Backward(found.ids) {
@@ -151,7 +168,7 @@ func (p *pruning) choose(ctx context.Context, found catalog, keep int,
 			return nil, err // What it needs is not known, so nothing may go.
 		case m.ID != id: // Somebody copied it, in order to keep it.
 			p.stays(m)
-		case len(newer[m.series()]) < keep || isRead[id] || isSpared(m) || !m.extent().isReplacedBy(newer[m.series()]):
+		case len(newer[m.series()]) < keep || p.isSpared(m) || !m.extent().isReplacedBy(newer[m.series()]):
 			newer[m.series()] = append(newer[m.series()], m.extent())
 			p.stays(m)
 		default:
@@ -162,28 +179,91 @@ func (p *pruning) choose(ctx context.Context, found catalog, keep int,
 	return old, p.readNew(ctx, found)
 }
 
+// remove deletes the manifest of an old backup, unless the backup is in use.
+//
+// A reader writes its lease and then lists, and so does this function. So either the listing here shows the reader's
+// lease, or the reader sees this lease, waits for its end, and then finds out whether the manifest is still there.
+func (p *pruning) remove(ctx context.Context, id string) error {
+	ctx, cancel := context.WithTimeout(ctx, sweepLimit)
+	defer cancel()
+	l := newLease(p.store, leaseSweep, id)
+	defer l.release(ctx)
+	if err := l.renew(ctx); err != nil {
+		return err
+	}
+	isUsed, err := p.isUsed(ctx, id)
+	if err != nil {
+		return err
+	}
+	if isUsed {
+		// Nothing can be restored from a damaged manifest, so that goes all the same.
+		if err := p.read(ctx, id); !client.IsReason(err, ReasonDamaged) {
+			return err
+		}
+	}
+	if err := context.Cause(ctx); err != nil {
+		return err // This process stalled, and a reader may have stopped waiting for it.
+	}
+	if err := p.store.Delete(ctx, manifests+id+suffix); err != nil {
+		l.abandon() // The request may still take effect, so readers have to go on waiting.
+		return err
+	}
+	p.out.Backups = append(p.out.Backups, id)
+	return nil
+}
+
+// isUsed reports whether a backup is being read, or has a restore that was interrupted.
+func (p *pruning) isUsed(ctx context.Context, id string) (bool, error) {
+	found, err := listCatalog(ctx, p.store)
+	if err != nil {
+		return false, err
+	}
+	if len(found.liveOn(leaseRead, id)) > 0 {
+		return true, nil
+	}
+	// The order matters. A restore creates its topics before it releases its lease. So if the listing lacks the lease of
+	// a restore that has failed, the cluster has its topics by now.
+	return p.isRestoring(ctx, id)
+}
+
 func (p *pruning) stays(m *Manifest) {
 	p.staying[m.ID] = true
 	m.addChunks(p.needed)
 }
 
-// readNew records the chunks of the manifests that have not been read yet. All those backups stay.
-func (p *pruning) readNew(ctx context.Context, found catalog) error {
-	isSeen := func(id string) bool { return p.seen[id] }
-	found.others = slices.DeleteFunc(slices.Clone(found.others), isSeen)
-	renamed, err := found.renamed(ctx, p.store)
+// read records the chunks of a backup that stays, unless somebody has deleted it.
+func (p *pruning) read(ctx context.Context, id string) error {
+	m, err := load(ctx, p.store, id)
+	if errors.Is(err, ErrNotFound) {
+		return nil
+	}
 	if err != nil {
 		return err
 	}
-	for _, id := range slices.DeleteFunc(slices.Concat(found.ids, renamed), isSeen) {
-		m, err := load(ctx, p.store, id)
-		if err == nil {
-			p.stays(m)
-		} else if !errors.Is(err, ErrNotFound) {
+	p.stays(m)
+	return nil
+}
+
+// readNew records the chunks of the manifests that have not been read yet. All those backups stay.
+func (p *pruning) readNew(ctx context.Context, found catalog) error {
+	unread := slices.DeleteFunc(slices.Clone(found.ids), func(id string) bool { return p.seen[id] })
+	// The other files are read each time, because a person may have written to them since.
+	for _, other := range found.others {
+		isCopy, err := isManifest(ctx, p.store, other)
+		if client.IsReason(err, ReasonStoreDenied) {
+			return mayBeManifest(manifests+other.Name+suffix, err)
+		}
+		if err != nil {
 			return err
 		}
+		if isCopy {
+			unread = append(unread, other.Name)
+		}
 	}
-	for _, id := range slices.Concat(found.ids, found.others) {
+	for _, id := range unread {
+		if err := p.read(ctx, id); err != nil {
+			return err
+		}
 		p.seen[id] = true
 	}
 	return nil

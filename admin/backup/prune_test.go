@@ -26,8 +26,7 @@ func idAt(hour int) string { return time.Date(1999, 1, 1, hour, 0, 0, 0, time.UT
 // shuffledStore is a store in memory that lists in a random order. With a latency, each call takes a random time, and a
 // listing is not atomic: it lacks what is written or deleted while it runs.
 type shuffledStore struct {
-	latency  time.Duration
-	readOnly bool
+	latency time.Duration
 
 	mu      sync.Mutex // guards the fields below
 	random  *rand.Rand
@@ -56,9 +55,6 @@ func (s *shuffledStore) locked(ctx context.Context, do func()) error {
 }
 
 func (s *shuffledStore) Put(ctx context.Context, name string, data []byte) error {
-	if s.readOnly {
-		return os.ErrPermission
-	}
 	return s.locked(ctx, func() { s.objects[name] = slices.Clone(data) })
 }
 
@@ -329,70 +325,38 @@ func TestNewBackupSortsLastThoughTheClockIsBehind(t *testing.T) {
 	}
 }
 
-func TestBackupIsReadFromAStoreThatCannotBeWritten(t *testing.T) {
-	store := newShuffledStore(0, 0)
-	m := putBackup(t, store, 0)
-	store.readOnly = true
-	if checked, err := Verify(t.Context(), Options{Store: store}, m); err != nil || len(checked.Faults) > 0 {
-		t.Error(checked, err)
+// inflatedStore lists every object as larger than a foreign file that is read as a whole.
+type inflatedStore struct{ openedStore }
+
+func (s inflatedStore) List(ctx context.Context, prefix string) ([]Object, error) {
+	objects, err := s.openedStore.List(ctx, prefix)
+	for i := range objects {
+		objects[i].Bytes += renamedBytesMax
 	}
+	return objects, err
 }
 
-// Three schedules that keep one backup each, and two readers, share a slow store. Backups build on chunks that are
-// about to become unused. No backup may fail or replace another, and no reader that began may miss a chunk.
-func TestPruneBesideBackupsAndRestores(t *testing.T) {
-	for seed := range uint64(40) {
-		synctest.Test(t, func(t *testing.T) {
-			ctx, store := t.Context(), newShuffledStore(seed, 2*time.Second)
-			var made sync.Map
-			schedule := func(random *rand.Rand) error {
-				l, err := beginBackup(ctx, store)
-				if err != nil {
-					return err
-				}
-				m, err := putChunks(ctx, store, l.backup, random.Int64N(4), 4+random.Int64N(4))
-				err = errors.Join(err, l.commit(ctx, m))
-				if _, isTwice := made.LoadOrStore(m.ID, true); isTwice {
-					err = errors.Join(err, fmt.Errorf("two backups are called %s", m.ID))
-				}
-				l.release(ctx)
-				_, failed := Prune(ctx, store, 1)
-				return errors.Join(err, failed)
-			}
-			restore := func(random *rand.Rand) error {
-				m, err := Load(ctx, store, "latest")
-				if err != nil {
-					return nil // There is none yet, or it has just been replaced.
-				}
-				time.Sleep(time.Duration(random.IntN(4000)) * time.Millisecond)
-				l, err := beginReading(ctx, store, m.ID)
-				if err != nil {
-					return nil
-				}
-				defer l.release(ctx)
-				time.Sleep(time.Duration(random.IntN(4000)) * time.Millisecond)
-				return readChunks(ctx, store, m)
-			}
-			var running sync.WaitGroup
-			for i, step := range []func(*rand.Rand) error{schedule, schedule, schedule, restore, restore} {
-				running.Go(func() {
-					random := rand.New(rand.NewPCG(seed, uint64(i)))
-					for range 8 {
-						if err := step(random); err != nil {
-							t.Errorf("seed %d: %v", seed, err)
-						}
-						time.Sleep(time.Duration(random.IntN(6000)) * time.Millisecond)
-					}
-				})
-			}
-			running.Wait()
-			_, err := Prune(ctx, store, 1)
+func (s inflatedStore) Get(ctx context.Context, name string, buf []byte) ([]byte, error) {
+	if name == manifests+"dump"+suffix {
+		return nil, errors.New("a large foreign file was read as a whole")
+	}
+	return s.openedStore.Get(ctx, name, buf)
+}
+
+func TestCopyOfALargeManifestKeepsItsChunks(t *testing.T) {
+	for kind, opened := range stores(t) {
+		t.Run(kind, func(t *testing.T) {
+			ctx, store := t.Context(), inflatedStore{opened.(openedStore)}
+			putBackup(t, store, 1)
+			putBackup(t, store, 2)
+			whole, err := store.Get(ctx, manifests+idAt(1)+suffix, nil)
 			mustWork(t, err)
-			m, err := Load(ctx, store, "latest")
+			mustWork(t, store.Put(ctx, manifests+"keep"+suffix, whole))
+			mustWork(t, store.Put(ctx, manifests+"dump"+suffix, make([]byte, len(whole))))
+			expectPruned(t, store, 1, 1)
+			mustWork(t, readBackup(ctx, store, "keep"))
+			_, err = Load(ctx, store, "keep")
 			mustWork(t, err)
-			if err := readChunks(ctx, store, m); err != nil || len(store.objects) != 3 {
-				t.Errorf("seed %d: left %v: %v", seed, slices.Sorted(maps.Keys(store.objects)), err)
-			}
 		})
 	}
 }

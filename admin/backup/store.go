@@ -31,6 +31,11 @@ type tidier interface {
 	tidy(ctx context.Context) error
 }
 
+// headReader is a store that can read the beginning of an object without the rest.
+type headReader interface {
+	head(ctx context.Context, name string, size int64) ([]byte, error)
+}
+
 // Object is one entry of a list.
 type Object struct {
 	Name  string
@@ -59,6 +64,11 @@ func (s openedStore) Put(ctx context.Context, name string, data []byte) error {
 
 func (s openedStore) Get(ctx context.Context, name string, buf []byte) ([]byte, error) {
 	data, err := s.store.Get(ctx, name, buf)
+	return data, asRefusal(err)
+}
+
+func (s openedStore) head(ctx context.Context, name string, size int64) ([]byte, error) {
+	data, err := s.store.GetRange(ctx, name, 0, size)
 	return data, asRefusal(err)
 }
 

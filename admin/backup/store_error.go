@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/client"
@@ -57,6 +58,26 @@ func asRefusal(err error) error {
 		return storeFailed(storeReasons[failure.Kind], failure.Advice, err)
 	}
 	return err
+}
+
+// isUnwritable reports whether a write failed because the store is read-only, at least for this user, or is full.
+func isUnwritable(err error) bool {
+	isDenied := client.IsReason(err, ReasonStoreDenied) || errors.Is(err, fs.ErrPermission)
+	isReadOnly := client.IsReason(err, ReasonStoreUnusable) // If it is unusable in another way, reading fails too.
+	return isDenied || isReadOnly || objectstore.IsFull(err)
+}
+
+func unprotected(id string, cause error) error {
+	return storeFailed(ReasonStoreUnavailable,
+		"run the command again; if the location keeps failing writes, stop the schedules that use it, "+
+			"and run the command with read-only credentials or on a read-only mount",
+		fmt.Errorf("backup %s cannot be protected from pruning, so it was not read: %w", id, cause))
+}
+
+func mayBeManifest(name string, cause error) error {
+	return storeFailed(ReasonStoreDenied,
+		"let this user read the file, or move it out of "+manifests+" if it is no copy of a manifest",
+		fmt.Errorf("pruning stopped, since %s may be a backup that somebody wants to keep: %w", name, cause))
 }
 
 func chunkTaken(name string) error {

@@ -94,7 +94,7 @@ func (d directory) failed(verb string, err error) error {
 		kind, advice = Denied, "let this user read and write "+d.root+", or name another location"
 	case errors.Is(err, syscall.EROFS):
 		kind, advice = Unusable, "mount "+d.root+" for writing, or name another location"
-	case errors.Is(err, syscall.ENOSPC), errors.Is(err, syscall.EDQUOT):
+	case IsFull(err):
 		advice = "make room at " + d.root + d.use.roomAdvice
 	case errors.Is(err, syscall.ELOOP) && d.use.isBroker: // Links to a mount may be changed while brokers run.
 	case errors.Is(err, syscall.ENOTDIR), errors.Is(err, syscall.ENAMETOOLONG), errors.Is(err, syscall.ELOOP),

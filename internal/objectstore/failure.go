@@ -3,6 +3,10 @@ package objectstore
 import (
 	"context"
 	"errors"
+	"net/http"
+	"syscall"
+
+	"github.com/minio/minio-go/v7"
 )
 
 // Kind says whether a failure is transient.
@@ -39,6 +43,13 @@ func failure(kind Kind, advice string, cause error) error {
 func IsPermanent(err error) bool {
 	f, ok := errors.AsType[*Failure](err)
 	return ok && f.Kind != Unavailable
+}
+
+// IsFull reports whether a write failed for lack of room.
+func IsFull(err error) bool {
+	answer, _ := errors.AsType[minio.ErrorResponse](err)
+	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) ||
+		answer.StatusCode == http.StatusInsufficientStorage
 }
 
 // Advice says what to do about an error of a store, or is empty.

@@ -131,7 +131,7 @@ func TestPurgeUnderWaySparesAStoreThatWasLeft(t *testing.T) {
 	t.Parallel()
 	c, store, id := newTieredCluster(t, 1)
 	c.storeChunks(id, 2)
-	im, nt := c.image(), c.nodes[0].plane.tier
+	im, nt := c.image(), &c.nodes[0].plane.tier
 	left := nt.remote.Opened()
 	c.must(&metadata.ReachStore{Node: 1, Location: "/next", Token: "next", Replaces: im.Tier.Token, KeepsTopics: true})
 	c.must(&metadata.DeleteTopic{ID: id.Topic})

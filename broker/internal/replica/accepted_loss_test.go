@@ -85,7 +85,8 @@ func compactAround(t *testing.T, log *segment.Log, exchanges int, between func()
 		UpTo: log.LogEnd(), MapBytes: 1 << 16,
 		Spend: func(int) error { return nil },
 		Own: func(change func() error) error {
-			if changesLeft--; changesLeft == -1 {
+			changesLeft--
+			if changesLeft == -1 {
 				if err := between(); err != nil {
 					return err
 				}

@@ -17,7 +17,7 @@ func TestASendThatIsCutShortIsNoRefusal(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer silent.Close()
+	t.Cleanup(func() { _ = silent.Close() })
 	batch := Batch{
 		Bootstrap: Bootstrap{Addresses: []string{silent.Addr().String()}}, Topics: []string{"t"},
 		Count: 1, Size: 20, Codec: "none",

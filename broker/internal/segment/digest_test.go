@@ -127,7 +127,8 @@ func TestSumsOutliveADeletion(t *testing.T) {
 					if op != vfs.OpRead {
 						return
 					}
-					if readsLeft--; readsLeft == 0 {
+					readsLeft--
+					if readsLeft == 0 {
 						errDelete = l.DeleteTo(to)
 					}
 				})

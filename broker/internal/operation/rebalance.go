@@ -46,12 +46,16 @@ func (v *mover) rebalanceOn() []metadata.Command {
 	if v.ended || !goesOn(v.op) || !mayHaveRest {
 		return nil
 	}
-	// Traffic differs from plan to plan, so a busy partition that has moved must stay, or the operation might not end.
+	// Two kinds of partitions stay once they have moved, or the operation might not end: a busy one, since traffic
+	// differs from plan to plan, and one whose new leader was replaced, as it is at once if its disk takes no writes.
 	w := v.world()
 	w.Foreign.Fixed = map[model.Partition]bool{}
-	for id := range w.Traffic {
-		if m := v.op.Moves.Of(id); m != nil && m.State == metadata.MoveDone {
-			w.Foreign.Fixed[id] = true
+	for m := range v.op.Moves.All() {
+		p := v.image.Partition(m.Partition)
+		_, isBusy := w.Traffic[m.Partition]
+		wasUndone := p != nil && m.Leader != model.NoNode && p.Leader != m.Leader
+		if m.State == metadata.MoveDone && (isBusy || wasUndone) {
+			w.Foreign.Fixed[m.Partition] = true
 		}
 	}
 	plan, err := placement.Rebalance(w, placement.Options{MaxMoves: v.slots.limits.MovesPerPlan})

@@ -1,6 +1,7 @@
 package operation
 
 import (
+	"math/rand/v2"
 	"slices"
 	"testing"
 
@@ -55,5 +56,41 @@ func TestOperationFailsIfItsRestCannotBePlanned(t *testing.T) {
 	w.run()
 	if o := w.image.Operations[id]; o.State != metadata.OpFailed {
 		t.Errorf("%s after %d moves: %s", o.State, o.Moves.Len(), o.Message)
+	}
+}
+
+// The planner does not know of a disk that hangs, so it gives that node leaders, which Relief takes away again.
+func TestRebalanceEndsAlthoughItsLeadersAreTakenAway(t *testing.T) {
+	for seed := range uint64(100) {
+		dice := rand.New(rand.NewPCG(seed, 0))
+		nodes := 2 + dice.IntN(3)
+		w := newWorld(t, nodes)
+		w.limits.MovesPerPlan = 1 + dice.IntN(3)
+		homes := [][]model.NodeID{{2, 1}}
+		if nodes > 2 && dice.IntN(2) == 0 {
+			homes = [][]model.NodeID{{2, 3}}
+		}
+		w.topic(largeTopic.Topic, slices.Repeat(homes, 4+dice.IntN(8)))
+		disks := Disks{1: []DiskState{DiskIsFull, DiskHangs}[dice.IntN(2)]}
+		for id := 2; id <= nodes; id++ {
+			disks[model.NodeID(id)] = DiskHasRoom
+		}
+		r := Request{Kind: metadata.OpRebalance}
+		p, err := r.plan(w.plan())
+		if err != nil {
+			t.Fatal(err)
+		}
+		id := w.must(&metadata.StartOperation{
+			Kind: r.Kind, Key: r.Key(), Actor: "test",
+			Moves: p.Moves[:min(len(p.Moves), w.limits.MovesPerPlan)], PlacementRevision: p.PlacementRevision,
+		}).(*metadata.OperationResult).ID
+		for round := 0; !w.image.Operations[id].State.Done(); round++ {
+			if round == 300 {
+				t.Fatalf("seed %d: the rebalance does not end:\n%s", seed, w.describe())
+			}
+			w.step()
+			w.must(&metadata.ElectLeaders{Elections: NewIndex(w.image).Relief(disks)})
+			w.serve()
+		}
 	}
 }

@@ -45,9 +45,13 @@ type remnant struct {
 	isSound       bool // all of the file can be read, and nothing proves that it was longer
 }
 
-// IsWholeFrom reports whether the log lacks records, but only below floor.
+// IsWholeFrom reports whether the log lacks records, but only below floor or below its own start. A salvage that a
+// crash has interrupted leaves the latter.
 func (m *Remains) IsWholeFrom(floor model.Offset) bool {
-	return !m.IsEndLost && len(m.Holes) > 0 && m.Holes[len(m.Holes)-1].To <= floor
+	if len(m.Holes) == 0 {
+		return !m.IsEndLost && m.refused.Quarantined && m.refused.Offset < m.Start
+	}
+	return !m.IsEndLost && m.Holes[len(m.Holes)-1].To <= floor
 }
 
 // Inspect reads a log that Open has refused with the given report, and changes nothing. Like Open it trusts what an

@@ -57,6 +57,11 @@ func (m *Remains) salvage(floor model.Offset) error {
 	if m.outcomes, err = m.lostOutcomes(start); err != nil {
 		return err
 	}
+	if start > m.Start {
+		if err := m.moveStart(start); err != nil {
+			return err
+		}
+	}
 	if err := m.mendFiles(start); err != nil {
 		return err
 	}
@@ -67,6 +72,19 @@ func (m *Remains) salvage(floor model.Offset) error {
 		return err
 	}
 	return l.syncDir()
+}
+
+// moveStart records a later log start. It comes before any file is rewritten, since a rewritten file looks sound: after
+// a crash, the log would keep its old start and show readers the empty batches.
+func (m *Remains) moveStart(start model.Offset) error {
+	l := m.log
+	// Open would delete the files below a recorded start.
+	for ; len(m.files) > 0 && m.files[0].base < start && m.files[0].next <= start; m.files = m.files[1:] {
+		if _, err := setAside(l.cfg.FS, l.path(segmentName(m.files[0].base)), keptMark); err != nil {
+			return err
+		}
+	}
+	return l.writeCheckpoint(checkpoint{Start: start})
 }
 
 // mendFiles leaves sound segment files for all offsets from start to End.

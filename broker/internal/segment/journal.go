@@ -178,7 +178,7 @@ type journal struct {
 	buf        []byte
 	generation uint64
 	newer      int    // the file whose header was written last
-	round      uint64 // of the next write; no number is left out, which replay relies on
+	round      uint64 // of the next write; replay relies on each file counting from 0, without gaps
 
 	mu     sync.Mutex
 	halves [journalFiles]half
@@ -272,6 +272,7 @@ func (j *journal) begin(h *half) error {
 		return nil
 	}
 	j.generation++
+	j.round = 0
 	err := j.open(h)
 	if err == nil {
 		err = j.put(h, appendJournalHeader(nil, j.generation), cutRoomBytes)

@@ -185,6 +185,7 @@ func (f *Flusher) Attach(l *Log) error {
 		f.watchRest(l)
 	}
 	f.mu.Unlock()
+	l.isJournalAhead.Store(f.journal != nil && f.journal.holdsFrom(l.identity, l.LogEnd()))
 	l.mu.Lock()
 	l.flusher = f
 	l.mu.Unlock()
@@ -235,6 +236,9 @@ func (f *Flusher) leaveJournal(l *Log) {
 	defer l.syncing.Unlock()
 	if !f.journal.holds(l.identity) {
 		return
+	}
+	if l.isJournalAhead.Load() {
+		return // The journal has the only copy of those records, and the next start brings them back.
 	}
 	err := l.syncLocked()
 	if err == nil {
@@ -519,11 +523,16 @@ func (l *Log) cutJournal(off model.Offset) error {
 	if f == nil || f.journal == nil {
 		return nil
 	}
-	return f.journal.cut(l.identity, path.Base(l.cfg.Dir), off)
+	if err := f.journal.cut(l.identity, path.Base(l.cfg.Dir), off); err != nil {
+		return err
+	}
+	l.isJournalAhead.Store(false) // No caller cuts beyond the log end.
+	return nil
 }
 
 // forgetJournal drops an identity that the log has given up.
 func (l *Log) forgetJournal(old identity) {
+	l.isJournalAhead.Store(false)
 	l.mu.Lock()
 	f := l.flusher
 	l.mu.Unlock()

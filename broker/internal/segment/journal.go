@@ -429,6 +429,18 @@ func (j *journal) holds(id identity) bool {
 	return false
 }
 
+// holdsFrom reports whether the journal has records of the log at or after off.
+func (j *journal) holdsFrom(id identity, off model.Offset) bool {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	for i := range j.halves {
+		if j.halves[i].logs[id].end > off {
+			return true
+		}
+	}
+	return false
+}
+
 // forget drops a log whose entries are void; with pin set they are not, and could
 // not be made durable elsewhere, so that the files must stay.
 func (j *journal) forget(id identity, pin bool) {

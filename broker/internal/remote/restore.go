@@ -25,7 +25,7 @@ type StoreVisit struct {
 	location string
 	owners   []model.ClusterID
 	// token is the cluster's at the start of the visit, if the store had its marker; otherwise it is empty. Commands
-	// carry it, since the cluster may change its store during the visit.
+	// carry it, since the cluster may change its store during the visit. A copy has the marker too: see inUse.
 	token string
 }
 
@@ -61,6 +61,36 @@ func (v *StoreVisit) Identity() (location string, owners []model.ClusterID, isOw
 }
 
 func (v *StoreVisit) isOwn() bool { return v.token != "" }
+
+// inUse returns a visit of the place where the cluster uses this store, or of the same place if the store is not the
+// cluster's. The marker cannot tell another path to the store from a copy of it, whose heads may name objects that the
+// store lacks. The caller closes the visit.
+func (v *StoreVisit) inUse(ctx context.Context) (*StoreVisit, error) {
+	nt, t := v.node, v.node.control.Image().Tier
+	location := v.location
+	if v.isOwn() && t.HasToken(v.token) {
+		location = t.Location
+		if proven := nt.proven.Load(); proven != nil && *proven == v.token {
+			location = nt.cfg.Location
+		}
+	}
+	if location == v.location {
+		same := *v
+		same.close = func() {}
+		return &same, nil
+	}
+	used, err := nt.VisitStore(ctx, location)
+	if err != nil {
+		return nil, err
+	}
+	if used.token != v.token {
+		used.Close()
+		return nil, refusal.New(refusal.StoreUnavailable, v.location,
+			"it has the cluster's marker, but the controller does not see the cluster's store at "+location,
+			"see `ister admin cluster health`; to use a copy, start all brokers with it as --remote-store")
+	}
+	return used, nil
+}
 
 // Close ends the visit.
 func (v *StoreVisit) Close() { v.close() }
@@ -225,6 +255,11 @@ func (nt *Manager) switchStore(ctx context.Context, im *metadata.Image, entry *m
 func (v *StoreVisit) Restore(
 	ctx context.Context, prefix string, name *model.TopicName, isDryRun bool, admit func(StoredRecords) error,
 ) (*metadata.Topic, []metadata.Head, error) {
+	v, err := v.inUse(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	defer v.Close()
 	nt, im := v.node, v.node.control.Image()
 	d, err := v.description(ctx, prefix)
 	if err != nil {
@@ -338,6 +373,11 @@ func (v *StoreVisit) Purge(ctx context.Context, prefix string, isDryRun bool) (t
 		return tier.Topic{}, refusal.New(refusal.StoreUnavailable, v.location,
 			"the controller does not see the cluster's store there", "see `ister admin cluster health`")
 	}
+	v, err := v.inUse(ctx)
+	if err != nil {
+		return tier.Topic{}, err
+	}
+	defer v.Close()
 	d, err := v.description(ctx, prefix)
 	if refusal.Is(err, refusal.TopicNotFound) {
 		// Objects without a description are purged by their prefix alone.
@@ -357,7 +397,7 @@ func (v *StoreVisit) Purge(ctx context.Context, prefix string, isDryRun bool) (t
 func (v *StoreVisit) description(ctx context.Context, prefix string) (*metadata.TopicDescription, error) {
 	d, err := Description(ctx, v.store, prefix)
 	if err == nil && d == nil {
-		err = refusal.New(refusal.TopicNotFound, prefix, "the store describes no such topic",
+		err = refusal.New(refusal.TopicNotFound, prefix, "the store "+v.location+" describes no such topic",
 			"see `ister admin store list`")
 	}
 	return d, v.failed(err)

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
+	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -241,4 +243,71 @@ func TestMoveCommitsOnlyOnTheHeadsThatWereChecked(t *testing.T) {
 			}
 		})
 	}
+}
+
+// copyWithTwoPartitions copies a store with its markers. The copy describes orders differently.
+func (c *controller) copyWithTwoPartitions(original string) (location string) {
+	location = c.t.TempDir()
+	c.check(os.CopyFS(location, os.DirFS(original)))
+	s, wider := c.visit(location).store, *orders
+	wider.Starts = []model.Offset{0, 0}
+	catalog, err := s.Catalog(c.t.Context(), "")
+	c.check(err)
+	c.check(s.Describe(c.t.Context(), catalog, ordersPrefix, &wider))
+	return location
+}
+
+func TestRestoreAndPurgeReadOnlyTheStoreInUse(t *testing.T) {
+	for name, given := range map[string]func(c *controller, own, link, copied string) string{
+		"copy":           func(_ *controller, _, _, copied string) string { return copied },
+		"trailing slash": func(_ *controller, own, _, _ string) string { return own + "/" },
+		"symbolic link":  func(_ *controller, _, link, _ string) string { return link },
+		"node was started with a copy": func(c *controller, _, _, copied string) string {
+			c.manager.cfg.Location = copied
+			return ""
+		},
+		"node has proven another path": func(c *controller, own, link, copied string) string {
+			c.check(os.Remove(link))
+			c.check(os.Rename(own, link))
+			c.manager.cfg.Location = link
+			c.manager.proven.Store(&c.image.Tier.Token)
+			return copied
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := newController(t)
+			own, link := c.lostStore(), filepath.Join(t.TempDir(), "link")
+			c.takeOver(own)
+			c.check(os.Symlink(own, link))
+			v := c.visit(given(c, own, link, c.copyWithTwoPartitions(own)))
+			c.check(v.TakeOver(t.Context(), false))
+			purged, err := v.Purge(t.Context(), ordersPrefix, true)
+			c.check(err)
+			c.check(c.restore(v, false))
+			if restored := len(c.image.SortedPartitions()); restored != 1 || len(purged.Starts) != 1 {
+				t.Errorf("got %d partitions restored and %d to purge, expected 1", restored, len(purged.Starts))
+			}
+		})
+	}
+}
+
+func TestWhatOnlyACopyHasIsNotRestored(t *testing.T) {
+	c := newController(t)
+	own := c.lostStore()
+	c.takeOver(own)
+	v := c.visit(c.copyWithTwoPartitions(own))
+	expect := func(code refusal.Reason) {
+		t.Helper()
+		if err := c.restore(v, false); !refusal.Is(err, code) || !strings.Contains(err.Error(), own) {
+			t.Errorf("got %v, expected %s with the location %s", err, code, own)
+		}
+	}
+	described, err := filepath.Glob(filepath.Join(own, "*", "*orders-1*"))
+	c.check(err)
+	for _, name := range described {
+		c.check(os.RemoveAll(name))
+	}
+	expect(refusal.TopicNotFound)
+	c.check(os.RemoveAll(filepath.Join(own, "owner")))
+	expect(refusal.StoreUnavailable)
 }

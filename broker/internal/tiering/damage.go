@@ -42,6 +42,26 @@ type noRebuild struct {
 	cause string
 }
 
+// yieldIntervalsMax bounds the pause between two yields, in retention intervals.
+const yieldIntervalsMax = 32
+
+// yields paces the handovers to a holder. It outlasts a term, since the controller gives the lead straight back if the
+// holder is draining or its disk is full. Such a holder is still asked: it may be about to lose the only copy.
+type yields struct {
+	epoch  model.LeaderEpoch // of the latest yield
+	pause  time.Duration
+	nextAt time.Time
+}
+
+// done starts the pause after a yield. It doubles each time that the lead has come back.
+func (y *yields) done(epoch model.LeaderEpoch, interval time.Duration, now time.Time) {
+	if epoch != y.epoch {
+		y.pause *= 2
+	}
+	y.pause = min(max(y.pause, interval), yieldIntervalsMax*interval)
+	y.epoch, y.nextAt = epoch, now.Add(y.pause)
+}
+
 // StillHas reports whether the faults that were found by an earlier place are true of this one. The manifests of a head
 // that was replaced may be garbage by now, but an upload leaves its chunks as they are.
 func (p Place) StillHas(earlier Place, faults ...Fault) bool {
@@ -78,8 +98,8 @@ func (r *Replica) Repaired(known *Damage, p Place, logStart model.Offset, left [
 	if r.damage != known {
 		return // Another repair has ended meanwhile.
 	}
-	r.damage, r.mayRebuild, r.term.yieldAt = nil, false, time.Time{}
 	if len(left) == 0 {
+		r.damage, r.mayRebuild, r.yields = nil, false, yields{}
 		return
 	}
 	d := &Damage{From: left[0].From, Cause: left[0].Message}
@@ -94,6 +114,9 @@ func (r *Replica) Repaired(known *Damage, p Place, logStart model.Offset, left [
 		case p.equals(r.noRebuild.Place):
 			d.GiveUpTo, d.Cause = max(d.GiveUpTo, f.To), r.noRebuild.cause
 		}
+	}
+	if known == nil || d.From != known.From || d.GiveUpTo != known.GiveUpTo || d.MendableFrom != known.MendableFrom {
+		r.yields = yields{}
 	}
 	r.damage, r.mayRebuild = d, d.GiveUpTo == 0
 }

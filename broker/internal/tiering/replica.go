@@ -23,6 +23,7 @@ type Replica struct {
 	// mayRebuild reports damage that ends when the leader uploads all records again.
 	mayRebuild bool
 	noRebuild  noRebuild
+	yields     yields
 	// isUnreadable reports that an audit has found the store missing or refusing, and that none has worked since.
 	isUnreadable bool
 	// auditEnd is when followers stop, or stopped, to wait for the latest audit.

@@ -1,6 +1,7 @@
 package tiering
 
 import (
+	"math/rand/v2"
 	"testing"
 	"time"
 
@@ -170,5 +171,52 @@ func TestIdlePartitionsCostOneSweepEach(t *testing.T) {
 	}
 	if len(sweptAt) != 100 || others != 100 || sweptAt[29] != 30 || sweptAt[30] != 31 || sweptAt[99] != 100 {
 		t.Errorf("got %d other actions, and sweeps in the seconds %v", others, sweptAt)
+	}
+}
+
+// The controller gives the lead straight back if the holder's disk is full, or the holder is draining.
+func TestLeadThatComesBackIsNotYieldedAgainAtOnce(t *testing.T) {
+	for seed := range uint64(20) {
+		random, s := rand.New(rand.NewPCG(seed, 1)), newStory()
+		f, r := &s.facts, s.replica
+		f.Head, f.Start, f.End = &metadata.Head{End: 30, Generation: 1}, 30, 40
+		f.Followers = []Follower{{Node: 2, HasFetched: true, End: 40, IsInSync: true}}
+		repair := func(lostTo model.Offset) { r.Repaired(r.Repairable(f.Head), f.Place, f.Start, []Fault{{To: lostTo}}) }
+		yields := func() bool {
+			a, isYield := r.nextUpload(f, s.now).(Yield)
+			if isYield {
+				r.Done(a, Outcome{}, s.now)
+			}
+			return isYield
+		}
+		r.NoteDamage(0, "lost")
+		repair(10)
+		due, pause := s.now, s.node.cfg.RetentionInterval
+		yieldedIn := f.Writer.LeaderEpoch
+		for step := range 500 {
+			isDue := !s.now.Before(due)
+			if got := yields(); got != isDue {
+				t.Fatalf("seed %d, step %d: yields: got %v, expected %v", seed, step, got, isDue)
+			}
+			if isDue {
+				if f.Writer.LeaderEpoch != yieldedIn {
+					pause = min(2*pause, 320*time.Second)
+				}
+				due, yieldedIn = s.now.Add(pause), f.Writer.LeaderEpoch
+			}
+			switch random.IntN(3) {
+			case 0:
+				f.Writer.LeaderEpoch += 2
+			case 1:
+				repair(10)
+			default:
+				s.now = s.now.Add(time.Duration(random.IntN(20)) * time.Second)
+			}
+		}
+		yields()
+		repair(20)
+		if !yields() {
+			t.Errorf("seed %d: new damage has to wait for the pause", seed)
+		}
 	}
 }

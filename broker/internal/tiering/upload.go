@@ -24,7 +24,6 @@ type term struct {
 	hasUploadTurn bool
 	// searched is the head for which the store has been searched for a newer manifest.
 	searched Place
-	yieldAt  time.Time
 	sweeps   sweeps
 
 	failedAt, retryAt time.Time
@@ -79,7 +78,9 @@ func (r *Replica) nextUpload(f *Facts, now time.Time) Action {
 	case f.Role == Waits:
 		return f.catchUp()
 	}
-	if _, holder := r.LedDamage(f); holder.IsInSync && !now.Before(t.yieldAt) {
+	if damage, holder := r.LedDamage(f); damage == nil {
+		r.yields = yields{}
+	} else if holder.IsInSync && !now.Before(r.yields.nextAt) {
 		return Yield{To: holder.Node}
 	}
 	switch {
@@ -195,7 +196,7 @@ func (r *Replica) uploadDone(a Action, out Outcome, now time.Time) {
 	case CatchUp:
 		t.retryAt = now.Add(retryFirst) // The role changes a moment later.
 	case Yield:
-		t.yieldAt = now.Add(r.node.cfg.RetentionInterval)
+		r.yields.done(t.writer.LeaderEpoch, r.node.cfg.RetentionInterval, now)
 	}
 	if out.Err == nil {
 		t.pause = 0

@@ -282,18 +282,22 @@ func TestWholeClusterCrashKeepsWhatWasAcknowledged(t *testing.T) {
 			// Copies that were cut are reported a moment after the start, which may change the leader once more.
 			var got []string
 			var base model.Offset
-			eventually(t, "a leader takes a record and serves it", func() bool {
+			eventually(t, "a leader takes a record", func() bool {
 				p := c.image().Partition(id)
 				if p.Leader == model.NoNode {
 					return false
 				}
-				m := c.nodes[p.Leader-1]
-				result := m.produce(id, dataapi.AcksAll, batch("after"))
-				if result.Err != nil {
+				result := c.nodes[p.Leader-1].produce(id, dataapi.AcksAll, batch("after"))
+				base = result.Base
+				return result.Err == nil
+			})
+			eventually(t, "a leader serves it", func() bool {
+				p := c.image().Partition(id)
+				if p.Leader == model.NoNode {
 					return false
 				}
-				base, got = result.Base, m.values(t, id, 0)
-				return true
+				got, _ = c.nodes[p.Leader-1].valuesOrRefusal(t, id, 0) // A refusal gives no values.
+				return model.Offset(len(got)) > base
 			})
 			if len(got) <= 10 || base != model.Offset(len(got)-1) || got[base] != "after" {
 				t.Fatalf("the next record has offset %d in %q", base, got)

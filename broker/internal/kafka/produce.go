@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"strconv"
@@ -18,6 +19,10 @@ import (
 	"github.com/ister-mq/ister/broker/internal/record"
 	"github.com/ister-mq/ister/broker/internal/refusal"
 )
+
+// zeroTimeoutWait replaces a timeout of 0. Kafka does not count its own write against the timeout, so such a request
+// succeeds on a single replica. Here it would succeed only if the sync happened to come before the next expiry.
+const zeroTimeoutWait = time.Second
 
 func init() {
 	// Advertised from 0, taken from 3: librdkafka before 2.11 looks for version 0
@@ -105,7 +110,7 @@ func (c *connection) startProduce(ctx context.Context, k *call, body []byte) err
 		return c.refuse(k.header, "body is malformed")
 	}
 	p.view, p.isRestore = k.view, k.isRestore()
-	p.req.Timeout = min(p.req.Timeout, c.cfg.WaitMax)
+	p.req.Timeout = min(cmp.Or(p.req.Timeout, zeroTimeoutWait), c.cfg.WaitMax)
 	if err := p.resolve(ctx, k.header.version); err != nil {
 		c.finish(k)
 		return err

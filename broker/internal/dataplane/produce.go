@@ -192,7 +192,11 @@ func (p *Plane) produceOne(call *produceCall, index int, pm *permit, patient boo
 	var out replica.ProduceResult
 	switch {
 	case part.Marker != nil:
-		out, err = l.replica.EndTransaction(*part.Marker, mayAct, now)
+		marker := *part.Marker
+		if request.Fence == nil { // A coordinator has already applied the marker that it writes to its own log.
+			marker = l.abortIfUnsure(marker)
+		}
+		out, err = l.replica.EndTransaction(marker, mayAct, now)
 	case part.Restored != nil:
 		out, err = l.replica.Restore(part.Restored, mayAct, now)
 	case l.isClosed(): // It was open when the listener checked the batch, and a restore would not keep this one.

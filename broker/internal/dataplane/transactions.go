@@ -41,8 +41,23 @@ func (l *local) mayJoin(part *dataapi.ProducePartition) bool {
 func (l *local) mayLackMarker(t segment.Transaction, epoch model.ProducerEpoch) bool {
 	// A coordinator lets a new epoch write only after all markers of the one before.
 	isOvertaken := epoch > t.Epoch
-	isOlderThanLoss := l.assigned != nil && l.assigned.LossEpoch > 0 && t.LeaderEpoch < l.assigned.LossEpoch
-	return t.Open && (isOvertaken || isOlderThanLoss)
+	return t.Open && isOvertaken || l.isOpenSinceLoss(t)
+}
+
+// isOpenSinceLoss reports an open transaction that began before the latest accepted loss. Under mu.
+func (l *local) isOpenSinceLoss(t segment.Transaction) bool {
+	return t.Open && l.assigned != nil && l.assigned.LossEpoch > 0 && t.LeaderEpoch < l.assigned.LossEpoch
+}
+
+// abortIfUnsure turns a commit into an abort if it may be that of a later transaction than the open one. A loss can take
+// the abort of the open one together with all batches of the later one. Transactions have consecutive numbers, so only
+// the number after the last one that ended here is surely the open one's. Under mu.
+func (l *local) abortIfUnsure(m record.Marker) record.Marker {
+	t := l.log.Transaction(m.Producer)
+	if l.isOpenSinceLoss(t) && m.Decision > max(t.Ended, 0)+1 {
+		m.Commit = false
+	}
+	return m
 }
 
 // isStrayMarker reports a marker that ends nothing here, and would take the offset of a record that a restore or a

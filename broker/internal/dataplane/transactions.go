@@ -8,6 +8,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/record"
 	"github.com/ister-mq/ister/broker/internal/refusal"
 	"github.com/ister-mq/ister/broker/internal/segment"
+	"github.com/ister-mq/ister/broker/internal/telemetry"
 )
 
 // IsInTransaction implements kafka.Backend.
@@ -50,12 +51,16 @@ func (l *local) isOpenSinceLoss(t segment.Transaction) bool {
 }
 
 // abortIfUnsure turns a commit into an abort if it may be that of a later transaction than the open one. A loss can take
-// the abort of the open one together with all batches of the later one. Transactions have consecutive numbers, so only
-// the number after the last one that ended here is surely the open one's. Under mu.
+// the abort of the open one together with all batches of the later one. Under mu.
 func (l *local) abortIfUnsure(m record.Marker) record.Marker {
 	t := l.log.Transaction(m.Producer)
-	if l.isOpenSinceLoss(t) && m.Decision > max(t.Ended, 0)+1 {
+	// The leader epoch is forgotten once the transaction's first record is deleted, however long ago the loss was.
+	isSuspect := l.isOpenSinceLoss(t) && t.LeaderEpoch != model.NoEpoch
+	hasNextNumber := m.Decision <= max(t.Ended, 0)+1
+	hasOwnEpoch := m.HasBumped && m.Epoch == t.Epoch+1
+	if m.Commit && isSuspect && !hasNextNumber && !hasOwnEpoch {
 		m.Commit = false
+		l.plane.log(telemetry.CommitAborted{Partition: l.id, Producer: m.Producer})
 	}
 	return m
 }

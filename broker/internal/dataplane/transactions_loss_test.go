@@ -57,9 +57,21 @@ func TestCommitAfterALossCoversOnlyItsOwnTransaction(t *testing.T) {
 		options := record.BuildOptions{Transactional: true, Producer: &record.Producer{ID: 7, Sequence: sequence}}
 		return checked(record.Build(options, record.Rec{Timestamp: 1}))
 	}
-	// The numbers are those of the last transaction that ended here, the open one, and the one that commits.
-	for _, n := range [][3]int64{{0, 1, 1}, {0, 1, 2}, {0, 2, 3}, {4, 5, 5}, {4, 5, 6}, {4, 6, 9}} {
-		ended, open, committed := n[0], n[1], n[2]
+	for _, n := range []struct {
+		ended, open, committed int64               // the numbers of the last transaction that ended here, the open one, and the commit
+		bumpsTo                model.ProducerEpoch // of the commit, if each transaction has an epoch of its own
+		counts                 bool
+	}{
+		{ended: 0, open: 1, committed: 1, counts: true},
+		{ended: 4, open: 5, committed: 5, counts: true},
+		{ended: 4, open: 6, committed: 6, bumpsTo: 1, counts: true},
+		{ended: 4, open: 6, committed: 6}, // It cannot be told from the next.
+		{ended: 4, open: 5, committed: 6},
+		{ended: 4, open: 5, committed: 6, bumpsTo: 2},
+		{ended: 0, open: 1, committed: 2},
+		{ended: 0, open: 2, committed: 3},
+	} {
+		ended, open, committed := n.ended, n.open, n.committed
 		t.Run(fmt.Sprint(n), func(t *testing.T) {
 			c := newCluster(t, 2, longPolls)
 			id := c.topic("orders", map[string]string{metadata.KeyMinISR: "1"}, 1, 2)
@@ -88,11 +100,38 @@ func TestCommitAfterALossCoversOnlyItsOwnTransaction(t *testing.T) {
 			c.must(&metadata.ElectLeaders{Elections: []metadata.Election{{Partition: id, Leader: 2}}, AcceptLoss: true})
 			eventually(t, "it leads", func() bool { return short.plane.Leads(id) })
 
-			must(short.end(id, record.Marker{Producer: 7, Commit: true, Decision: committed}))
+			commit := record.Marker{Producer: 7, Epoch: n.bumpsTo, HasBumped: n.bumpsTo > 0, Commit: true, Decision: committed}
+			must(short.end(id, commit))
 			view := short.committedView(id)
-			if isAborted := strings.Contains(view, "aborted"); isAborted != (committed > open) {
+			if isAborted := strings.Contains(view, "aborted"); isAborted == n.counts {
 				t.Errorf("readers of committed records get: %s", view)
 			}
 		})
+	}
+}
+
+// The log has forgotten the leader epoch of a deleted record, which does not make its transaction older than a loss.
+func TestCommitLongAfterALossCountsAlthoughItsFirstRecordIsDeleted(t *testing.T) {
+	c := newCluster(t, 2, longPolls)
+	id, m := c.topic("orders", map[string]string{metadata.KeyMinISR: "1"}, 1, 2), c.nodes[1]
+	c.stopAndFence(m)
+	c.isr(id, 1)
+	c.stopAndFence(c.nodes[0])
+	c.start(m, true)
+	c.must(&metadata.ElectLeaders{Elections: []metadata.Election{{Partition: id, Leader: 2}}, AcceptLoss: true})
+	eventually(t, "it leads", func() bool { return m.plane.Leads(id) })
+	for sequence := range int32(2) {
+		options := record.BuildOptions{Transactional: true, Producer: &record.Producer{ID: 7, Sequence: sequence}}
+		if r := m.join(id, checked(record.Build(options, record.Rec{Timestamp: 1})), 5); r.Err != nil {
+			t.Fatal(r.Err)
+		}
+	}
+	l := m.plane.local(id)
+	l.own()
+	err := l.log.DeleteTo(1)
+	marker := l.abortIfUnsure(record.Marker{Producer: 7, Commit: true, Decision: 5})
+	l.mu.Unlock()
+	if err != nil || !marker.Commit {
+		t.Errorf("got %+v and %v, want a commit", marker, err)
 	}
 }

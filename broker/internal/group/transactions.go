@@ -18,7 +18,12 @@ type Transaction struct {
 	Epoch    model.ProducerEpoch
 	// Number is that of the markers it will end with, by its coordinator.
 	Number int64
+	// isGuessed says that Number is only a lower bound, since a replayed record did not have it.
+	isGuessed bool
 }
+
+// precedes reports that a number is surely that of a later transaction. The marker of this one was lost then.
+func (t Transaction) precedes(number int64) bool { return !t.isGuessed && t.Number < number }
 
 // numberHeader names the header in which a pending offset has the number of its transaction, as 8 bytes.
 const numberHeader = "ister.transaction"
@@ -29,7 +34,9 @@ const pendingHeader = "ister.pending"
 
 // mark adds the transaction's number to a record. A replay that begins at a snapshot has no markers to tell it from.
 func (t Transaction) mark(r record.Rec) record.Rec {
-	r.Headers = []record.KV{{Key: numberHeader, Value: appendInt64(nil, t.Number)}}
+	if !t.isGuessed {
+		r.Headers = []record.KV{{Key: numberHeader, Value: appendInt64(nil, t.Number)}}
+	}
 	return r
 }
 
@@ -124,7 +131,8 @@ func (s *State) transactionCommitter(now time.Time, r *CommitRequest) (*group, e
 
 func (s *State) setPending(t Transaction, id ID, at TopicPartition, o Offset) {
 	one := s.transactions[t.Producer]
-	if one == nil {
+	if one == nil || one.precedes(t.Number) {
+		s.dropPending(one)
 		one = &transaction{Transaction: t, offsets: map[ID]map[TopicPartition]Offset{}}
 		s.transactions[t.Producer] = one
 	}
@@ -210,7 +218,7 @@ func (s *State) applyMarker(now time.Time, m record.Marker) {
 		return
 	}
 	s.dropPending(one)
-	if !m.Commit {
+	if !m.Commit || one.precedes(m.Decision) {
 		return
 	}
 	for _, id := range slices.Sorted(maps.Keys(one.offsets)) {
@@ -280,7 +288,8 @@ func (s *State) ReplayBatch(h record.Header, r record.Rec) error {
 	}
 	// Where the record does not say the transaction's number, it is above every one that has ended.
 	t := Transaction{Producer: h.ProducerID, Epoch: h.ProducerEpoch, Number: s.ended[h.ProducerID].number + 1}
-	if len(r.Headers) > 0 && r.Headers[0].Key == numberHeader && len(r.Headers[0].Value) == 8 {
+	t.isGuessed = len(r.Headers) == 0 || r.Headers[0].Key != numberHeader || len(r.Headers[0].Value) != 8
+	if !t.isGuessed {
 		t.Number = int64(binary.BigEndian.Uint64(r.Headers[0].Value))
 	}
 	if s.groups[key.group] == nil {

@@ -126,3 +126,29 @@ func replayAll(t *testing.T, s *State, h record.Header, records []record.Rec) {
 		}
 	}
 }
+
+// A loss in the log of groups can take a transaction's abort, and the offsets of the producer's next one too.
+func TestOffsetsDoNotCountWithTheCommitOfALaterTransaction(t *testing.T) {
+	now := time.Unix(1000, 0)
+	for _, hasLaterOffset := range []bool{false, true} {
+		for _, failsOver := range []bool{false, true} {
+			s := New(DefaultLimits())
+			commitAt(t, s, now, 10, Transaction{Producer: 1, Number: 5})
+			if failsOver {
+				s = fromSnapshot(t, s)
+			}
+			if hasLaterOffset {
+				other := &CommitRequest{Group: "other", Generation: -1, Offsets: []Commit{{TopicPartition: TopicPartition{Topic: "u"}}}}
+				if _, _, err := s.CommitInTransaction(now, other, Transaction{Producer: 1, Number: 6}); err != nil {
+					t.Fatal(err)
+				}
+			}
+			s.EndTransaction(now, record.Marker{Producer: 1, Commit: true, Decision: 6})
+			_, hasOther := s.Offset("other", TopicPartition{Topic: "u"})
+			if len(s.groups["g"].offsets) > 0 || s.IsPending("g", nil) || hasOther != hasLaterOffset {
+				t.Errorf("later offset %t, failover %t: the earlier transaction has left %v, and the later counts: %t",
+					hasLaterOffset, failsOver, s.groups["g"].offsets, hasOther)
+			}
+		}
+	}
+}

@@ -24,6 +24,9 @@ type Marker struct {
 	// record: see NoDecision.
 	Silence time.Duration
 
+	// HasBumped says that the transaction had the epoch before Epoch to itself (KIP-890). It is not part of the record.
+	HasBumped bool
+
 	// First is where the transaction began in this log; NoOffset when it wrote nothing here. The leader fills it.
 	First model.Offset
 	// Stable is the least offset at which a transaction may begin whose marker follows this one. The leader fills it.

@@ -153,6 +153,20 @@ func (e ReplicaSalvaged) Describe() (slog.Level, string, []slog.Attr) {
 	}
 }
 
+// CommitAborted says that a leader has aborted an open transaction although a commit came. After a loss of records, that
+// commit may have been of a later transaction.
+type CommitAborted struct {
+	Partition model.Partition
+	Producer  model.ProducerID
+}
+
+// Describe implements Event.
+func (e CommitAborted) Describe() (slog.Level, string, []slog.Attr) {
+	return slog.LevelWarn, "transaction aborted after a loss, despite a commit", []slog.Attr{
+		partition(e.Partition), slog.Int64("producer", int64(e.Producer)),
+	}
+}
+
 // ProducerStateLost: a replica has lost its producer snapshots, and no leader could replace them. It may write the retry
 // of a batch before LogStart again.
 type ProducerStateLost struct {

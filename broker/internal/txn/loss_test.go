@@ -52,7 +52,7 @@ func TestNoProducerIsGivenOutAgainAfterALoss(t *testing.T) {
 			if e.Marker.Commit != wasCommitted {
 				t.Errorf("after record %d: the decision has changed to %+v", last, e.Marker)
 			}
-			if wasCommitted && e.Marker != decided[0].Marker {
+			if wasCommitted && stored(e.Marker) != stored(decided[0].Marker) {
 				t.Errorf("after record %d: the commit marker has changed from %+v to %+v", last, decided[0].Marker, e.Marker)
 			}
 			second.Ended(now, e)
@@ -70,4 +70,10 @@ func TestNoProducerIsGivenOutAgainAfterALoss(t *testing.T) {
 func isFenced(s *State, now time.Time, r InitRequest) bool {
 	_, _, err := s.Init(now, r)
 	return errors.Is(err, errFenced)
+}
+
+// stored is a marker without HasBumped, which no log has, and which a retired producer id forgets.
+func stored(m record.Marker) record.Marker {
+	m.HasBumped = false
+	return m
 }

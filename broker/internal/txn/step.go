@@ -195,6 +195,7 @@ func (s *State) end(now time.Time, t *transaction, commit bool) {
 func (t *transaction) ending() Ending {
 	return Ending{ID: t.id, Partitions: partitionsOf(t), Marker: record.Marker{
 		Producer: t.producer.ID, Epoch: t.markerEpoch(), Commit: t.phase == PrepareCommit, Decision: t.number,
+		HasBumped: t.hasBumped,
 	}}
 }
 

@@ -70,7 +70,9 @@ func (s *State) CommitInTransaction(now time.Time, r *CommitRequest, t Transacti
 	if err != nil {
 		return nil, s.take(), err
 	}
-	if s.ended[t.Producer].number >= t.Number {
+	open := s.transactions[t.Producer]
+	isOvertaken := open != nil && t.precedes(open.Number)
+	if s.ended[t.Producer].number >= t.Number || isOvertaken {
 		return nil, s.take(), errTransactionOver
 	}
 	errs := make([]error, len(r.Offsets))

@@ -1,6 +1,7 @@
 package group
 
 import (
+	"errors"
 	"testing"
 	"time"
 
@@ -138,7 +139,8 @@ func TestOffsetsDoNotCountWithTheCommitOfALaterTransaction(t *testing.T) {
 				s = fromSnapshot(t, s)
 			}
 			if hasLaterOffset {
-				other := &CommitRequest{Group: "other", Generation: -1, Offsets: []Commit{{TopicPartition: TopicPartition{Topic: "u"}}}}
+				offsets := []Commit{{TopicPartition: TopicPartition{Topic: "u"}}}
+				other := &CommitRequest{Group: "other", Generation: -1, Offsets: offsets}
 				if _, _, err := s.CommitInTransaction(now, other, Transaction{Producer: 1, Number: 6}); err != nil {
 					t.Fatal(err)
 				}
@@ -150,5 +152,18 @@ func TestOffsetsDoNotCountWithTheCommitOfALaterTransaction(t *testing.T) {
 					hasLaterOffset, failsOver, s.groups["g"].offsets, hasOther)
 			}
 		}
+	}
+}
+
+// A snapshot does not say which transactions have ended.
+func TestLateOffsetsDoNotJoinTheNextTransaction(t *testing.T) {
+	now, s := time.Unix(1000, 0), New(DefaultLimits())
+	s.EndTransaction(now, record.Marker{Producer: 1, Decision: 5})
+	commitAt(t, s, now, 10, Transaction{Producer: 1, Number: 6})
+	s = fromSnapshot(t, s)
+	late := &CommitRequest{Group: "g", Generation: -1, Offsets: []Commit{{TopicPartition: TopicPartition{Topic: "u"}}}}
+	_, _, err := s.CommitInTransaction(now, late, Transaction{Producer: 1, Number: 5})
+	if !errors.Is(err, errTransactionOver) {
+		t.Errorf("got %v, want that the transaction is over", err)
 	}
 }

@@ -50,7 +50,7 @@ func (l *local) isOpenSinceLoss(t segment.Transaction) bool {
 	return t.Open && l.assigned != nil && l.assigned.LossEpoch > 0 && t.LeaderEpoch < l.assigned.LossEpoch
 }
 
-// abortIfUnsure turns a commit into an abort if it may be that of a later transaction than the open one. A loss can take
+// abortIfUnsure turns a commit into an abort if it may belong to a later transaction than the open one. A loss can take
 // the abort of the open one together with all batches of the later one. Under mu.
 func (l *local) abortIfUnsure(m record.Marker) record.Marker {
 	t := l.log.Transaction(m.Producer)

@@ -58,7 +58,7 @@ func TestCommitAfterALossCoversOnlyItsOwnTransaction(t *testing.T) {
 		return checked(record.Build(options, record.Rec{Timestamp: 1}))
 	}
 	for _, n := range []struct {
-		ended, open, committed int64               // the numbers of the last transaction that ended here, the open one, and the commit
+		ended, open, committed int64               // numbers of transactions
 		bumpsTo                model.ProducerEpoch // of the commit, if each transaction has an epoch of its own
 		counts                 bool
 	}{
@@ -100,7 +100,8 @@ func TestCommitAfterALossCoversOnlyItsOwnTransaction(t *testing.T) {
 			c.must(&metadata.ElectLeaders{Elections: []metadata.Election{{Partition: id, Leader: 2}}, AcceptLoss: true})
 			eventually(t, "it leads", func() bool { return short.plane.Leads(id) })
 
-			commit := record.Marker{Producer: 7, Epoch: n.bumpsTo, HasBumped: n.bumpsTo > 0, Commit: true, Decision: committed}
+			commit := record.Marker{Producer: 7, Epoch: n.bumpsTo, Commit: true, Decision: committed}
+			commit.HasBumped = n.bumpsTo > 0
 			must(short.end(id, commit))
 			view := short.committedView(id)
 			if isAborted := strings.Contains(view, "aborted"); isAborted == n.counts {

@@ -153,8 +153,8 @@ func (e ReplicaSalvaged) Describe() (slog.Level, string, []slog.Attr) {
 	}
 }
 
-// CommitAborted says that a leader has aborted an open transaction although a commit came. After a loss of records, that
-// commit may have been of a later transaction.
+// CommitAborted says that a leader has aborted an open transaction although a commit came. After a loss of records,
+// that commit may have been of a later transaction.
 type CommitAborted struct {
 	Partition model.Partition
 	Producer  model.ProducerID

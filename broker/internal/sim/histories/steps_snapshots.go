@@ -97,8 +97,14 @@ func restoreAll(h *history, s *site) bool {
 	return true
 }
 
-// rewindFollowers lets the standbys of a restored topic copy its earlier positions, as they do after a reset.
+// rewindFollowers lets the standbys of a restored topic copy its earlier positions, as they do after a reset, and the
+// records that it gets from now on. A standby that was behind the snapshot has not diverged, and goes on.
 func (h *history) rewindFollowers(t *topic) {
+	for _, follower := range h.followers(t) {
+		for i, l := range follower.logs[:min(len(follower.logs), len(t.logs))] {
+			l.copied = min(l.copied, len(t.logs[i].ever))
+		}
+	}
 	for i, l := range t.logs {
 		for _, group := range allGroups {
 			h.lowerPosition(t, i, group, l.positions[group])

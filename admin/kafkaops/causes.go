@@ -21,6 +21,8 @@ import (
 const (
 	loginFile      = "the file of --" + kafkalogin.Flag
 	protocolAdvice = "check that security.protocol in " + loginFile + " is that of the listener"
+	// A port that is not Kafka's and a listener with another protocol fail alike.
+	portAdvice = "give a broker's Kafka port, and " + protocolAdvice
 )
 
 var (
@@ -37,7 +39,8 @@ func Worded(err error) error {
 		return err
 	case errors.Is(err, errNoAnswer):
 		return refuse(adminv1.Refusal_UNAVAILABLE, "TIMEOUT", err.Error(),
-			"look whether the brokers or the controller are frozen or overloaded, and whether a firewall drops the requests")
+			"look whether the address is a broker's Kafka port, whether the brokers or the controller are frozen or "+
+				"overloaded, and whether a firewall drops the requests")
 	case errors.Is(err, context.DeadlineExceeded) && !errors.As(err, new(*net.OpError)):
 		return refuse(adminv1.Refusal_UNAVAILABLE, "TIMEOUT", err.Error(), "repeat the command, which goes on from there")
 	}
@@ -61,9 +64,9 @@ func adviceFor(err error) string {
 		return "check that a broker listens at that address; if it is none that you gave, it comes from advertised.listeners"
 	case errors.As(err, new(*kgo.ErrFirstReadEOF)), errors.As(err, new(tls.RecordHeaderError)),
 		strings.Contains(err.Error(), "response size"): // franz-go has no type for an answer that is not Kafka's.
-		return protocolAdvice
+		return portAdvice
 	case isHungUpOn && strings.Contains(err.Error(), "unable to dial"): // It was the TLS handshake.
-		return protocolAdvice
+		return portAdvice
 	case isHungUpOn:
 		return "the broker has closed the connection: see its log, and repeat the command"
 	case errors.Is(err, errJournalOffline):

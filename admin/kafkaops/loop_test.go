@@ -319,3 +319,12 @@ func TestAdviceComesFromTheError(t *testing.T) {
 		}
 	}
 }
+
+// An HTTP server waits for the end of a line, and other servers answer in their own protocol.
+func TestAdviceFitsAPortThatIsNotKafkas(t *testing.T) {
+	for _, err := range []error{errNoAnswer, errors.New("invalid large response size"), tls.RecordHeaderError{}} {
+		if advice := client.AsRefusal(Worded(err)).Advice; !strings.Contains(advice, "Kafka port") {
+			t.Errorf("for %q: got %q, expected advice to check the port", err, advice)
+		}
+	}
+}

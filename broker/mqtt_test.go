@@ -300,8 +300,7 @@ func TestMQTTOnASecuredCluster(t *testing.T) {
 
 	_, err = root.Access.DeleteUser(c.context(), &adminv1.DeleteUserRequest{Name: "anna"})
 	c.mustNot(err)
-	eventually(t, "the user is gone", func() bool { return node.broker.Image().Access.Users["anna"] == nil })
-	byPassword.send(publish(3, "allowed", "x"))
+	// The broker closes the connection unasked, so a packet sent now could meet a closed socket.
 	byPassword.expect(&packets.Disconnect{}, 0x87)
 }
 

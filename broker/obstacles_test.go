@@ -47,11 +47,11 @@ var obstacles = []obstacle{
 // obstacle, so no verdict depends on time. Without an obstacle every command has to end with 0.
 func TestExitZeroMeansThatAllWasDone(t *testing.T) {
 	t.Parallel()
-	var running sync.WaitGroup
+	tests := map[string]func(*testing.T){}
 	for _, o := range append([]obstacle{{name: "no obstacle"}}, obstacles...) {
-		running.Go(func() { t.Run(o.name, func(t *testing.T) { newCourse(t).runAgainst(o) }) }) // They mostly wait.
+		tests[o.name] = func(t *testing.T) { newCourse(t).runAgainst(o) }
 	}
-	running.Wait()
+	runClusters(t, tests)
 }
 
 const (

@@ -3,7 +3,10 @@ package broker
 import (
 	"context"
 	"errors"
+	"fmt"
+	"slices"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -12,8 +15,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/ister-mq/ister/admin/adminv1"
+	"github.com/ister-mq/ister/admin/adminv1/adminv1connect"
 	"github.com/ister-mq/ister/admin/backup"
 	"github.com/ister-mq/ister/admin/client"
+	"github.com/ister-mq/ister/internal/leaf/xslices"
 )
 
 // These tests change a topic whose restore was interrupted.
@@ -110,4 +115,79 @@ func TestTopicThatWasOpenedByHandIsNotTakenForRestored(t *testing.T) {
 	if _, err := restore(backup.What{}); !client.IsReason(err, "TOPIC_EXISTS") {
 		t.Error("the restore of a whole topic:", err)
 	}
+}
+
+// beforeAlterations calls a function before each request that changes the settings of a topic.
+type beforeAlterations struct {
+	adminv1connect.TopicsServiceClient
+	do func(*adminv1.AlterTopicRequest)
+}
+
+func (b beforeAlterations) AlterTopic(ctx context.Context,
+	request *adminv1.AlterTopicRequest) (*adminv1.AlterTopicResponse, error) {
+	b.do(request)
+	return b.TopicsServiceClient.AlterTopic(ctx, request)
+}
+
+// A request that was under way at an interruption can reach the controller after another restore has ended.
+func TestLateRequestOfARestoreLeavesTheRestoredTopicsAsTheyAre(t *testing.T) {
+	t.Parallel()
+	store, m := savedOrders(t)
+	c := newTestCluster(t, 1)
+	topics := func() []*adminv1.Topic {
+		listed, err := c.admin.Topics.ListTopics(c.context(), &adminv1.ListTopicsRequest{})
+		c.mustNot(err)
+		return slices.DeleteFunc(listed.GetTopics(), func(t *adminv1.Topic) bool { return t.GetKafkaName()[0] == '_' })
+	}
+	states := func() []string {
+		return xslices.Map(topics(), func(t *adminv1.Topic) string {
+			return fmt.Sprint(t.GetName(), t.GetConfig(), t.GetRestoredFrom())
+		})
+	}
+	for step, isInterrupted := 1, true; isInterrupted; step++ {
+		c.createTopic("orders", "early")
+		ctx, interrupt := context.WithCancel(c.context())
+		options, admin := c.backupOptions(store), *c.admin
+		var sent []*adminv1.AlterTopicRequest
+		keep := func(request *adminv1.AlterTopicRequest) { sent = append(sent, request) }
+		admin.Topics, options.Admin = beforeAlterations{&changes{c.admin.Topics, step, interrupt}, keep}, &admin
+		_, err := backup.Restore(ctx, options, m, backup.What{SetAside: true})
+		interrupt()
+		if isInterrupted = errors.Is(err, context.Canceled); isInterrupted {
+			_, err = backup.Restore(c.context(), options, m, backup.What{SetAside: true})
+		}
+		c.mustNot(err)
+		for _, late := range sent {
+			before := states()
+			if _, err := c.admin.Topics.AlterTopic(c.context(), late); !client.IsReason(err, "TOPIC_NOT_FOUND") {
+				c.mustNot(err)
+			}
+			if after := states(); !slices.Equal(before, after) {
+				t.Errorf("interrupted after change %d: %v turns %q into %q", step, late, before, after)
+			}
+		}
+		for _, topic := range topics() {
+			_, err := c.admin.Topics.DeleteTopic(c.context(), &adminv1.DeleteTopicRequest{Name: topic.GetName()})
+			c.mustNot(err)
+		}
+	}
+}
+
+func TestRestoreSetsAsideATopicThatWasCreatedAgainSinceItsPlan(t *testing.T) {
+	t.Parallel()
+	store, m := savedOrders(t)
+	c := newTestCluster(t, 1)
+	c.createTopic("orders", "first")
+	createAgain := sync.OnceFunc(func() {
+		_, err := c.admin.Topics.DeleteTopic(c.context(), &adminv1.DeleteTopicRequest{Name: ordersName})
+		c.mustNot(err)
+		c.createTopic("orders", "second")
+	})
+	options, admin := c.backupOptions(store), *c.admin
+	admin.Topics = beforeAlterations{c.admin.Topics, func(*adminv1.AlterTopicRequest) { createAgain() }}
+	options.Admin = &admin
+	got, err := backup.Restore(c.context(), options, m, backup.What{SetAside: true})
+	c.mustNot(err)
+	c.expectValues("orders", "0", "1", "2", "3")
+	c.expectValues(strings.TrimPrefix(got.Topics[0].SetAside, "/default/"), "second")
 }

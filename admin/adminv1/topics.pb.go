@@ -1675,8 +1675,10 @@ type AlterTopicRequest struct {
 	// config has the settings to change; others stay.
 	Config map[string]string `protobuf:"bytes,2,rep,name=config,proto3" json:"config,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// delete_config names settings that go back to their defaults.
-	DeleteConfig  []string `protobuf:"bytes,3,rep,name=delete_config,json=deleteConfig,proto3" json:"delete_config,omitempty"`
-	DryRun        bool     `protobuf:"varint,4,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	DeleteConfig []string `protobuf:"bytes,3,rep,name=delete_config,json=deleteConfig,proto3" json:"delete_config,omitempty"`
+	DryRun       bool     `protobuf:"varint,4,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	// topic_id, if set, is the id that the topic must still have. Another topic of that name gives TOPIC_NOT_FOUND.
+	TopicId       string `protobuf:"bytes,5,opt,name=topic_id,json=topicId,proto3" json:"topic_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1737,6 +1739,13 @@ func (x *AlterTopicRequest) GetDryRun() bool {
 		return x.DryRun
 	}
 	return false
+}
+
+func (x *AlterTopicRequest) GetTopicId() string {
+	if x != nil {
+		return x.TopicId
+	}
+	return ""
 }
 
 type AlterTopicResponse struct {
@@ -3354,12 +3363,13 @@ const file_admin_adminv1_topics_proto_rawDesc = "" +
 	"\x13DeleteTopicResponse\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x19\n" +
 	"\btopic_id\x18\x02 \x01(\tR\atopicId\x12\x17\n" +
-	"\adry_run\x18\x03 \x01(\bR\x06dryRun\"\xe7\x01\n" +
+	"\adry_run\x18\x03 \x01(\bR\x06dryRun\"\x82\x02\n" +
 	"\x11AlterTopicRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12E\n" +
 	"\x06config\x18\x02 \x03(\v2-.ister.admin.v1.AlterTopicRequest.ConfigEntryR\x06config\x12#\n" +
 	"\rdelete_config\x18\x03 \x03(\tR\fdeleteConfig\x12\x17\n" +
-	"\adry_run\x18\x04 \x01(\bR\x06dryRun\x1a9\n" +
+	"\adry_run\x18\x04 \x01(\bR\x06dryRun\x12\x19\n" +
+	"\btopic_id\x18\x05 \x01(\tR\atopicId\x1a9\n" +
 	"\vConfigEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"Z\n" +

@@ -50,10 +50,10 @@ func (c *cluster) wasWritten(ctx context.Context, t Topic) (bool, error) {
 // clear takes steps 1 to 3 for the existing topic that has the target's name. If that topic got a record at the last
 // moment and may not be set aside, it is opened again and the target is marked as occupied.
 func (r *restore) clear(ctx context.Context, t *target) error {
-	if err := r.close(ctx, t.Name, r.manifest.ID+replacedSuffix); err != nil {
+	if err := r.closeToReplace(ctx, topicOf(t.existing)); err != nil {
 		return err
 	}
-	// The topic may have been changed, or even recreated, since the plan was made.
+	// The topic may have been changed since the plan was made.
 	described, err := r.Admin.Topics.DescribeTopic(ctx, &adminv1.DescribeTopicRequest{Name: t.Name})
 	if err != nil {
 		return err
@@ -72,7 +72,7 @@ func (r *restore) clear(ctx context.Context, t *target) error {
 			return r.setAside(ctx, old)
 		case errors.Is(err, errHasRecords):
 			t.found = occupied
-			return r.open(ctx, t.Name, settingBackup)
+			return r.open(ctx, old, settingBackup)
 		case err != nil:
 			return err
 		}
@@ -149,5 +149,5 @@ func (r *restore) setAside(ctx context.Context, old Topic) error {
 			return fmt.Errorf("set the records of %s aside in %s: %w", old.Name, aside.Name, err)
 		}
 	}
-	return r.open(ctx, aside.Name)
+	return r.open(ctx, aside)
 }

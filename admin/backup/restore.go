@@ -286,7 +286,7 @@ func (r *restore) openTopics(ctx context.Context) error {
 			return context.Cause(ctx)
 		}
 		// The call is not abandoned, so that a restore which has opened its last topic does not report a failure.
-		if err := r.open(context.WithoutCancel(ctx), t.Name); err != nil {
+		if err := r.open(context.WithoutCancel(ctx), t.Topic); err != nil {
 			return errors.Join(context.Cause(ctx), err)
 		}
 	}

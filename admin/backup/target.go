@@ -134,28 +134,37 @@ func lacksRecords(topic, id string, short []string) error {
 }
 
 // prepare makes sure that the topic exists and is closed, unless an existing topic of the same name has to be kept.
-func (r *restore) prepare(ctx context.Context, t *target) (err error) {
+func (r *restore) prepare(ctx context.Context, t *target) error {
+	err := r.prepareAsFound(ctx, t)
+	// A running application may have created the topic since the plan was made, or deleted the one that was in the way.
+	wasCreated := t.found == absent && client.IsReason(err, "TOPIC_EXISTS")
+	wasDeleted := t.found == replaceable && client.IsReason(err, "TOPIC_NOT_FOUND")
+	if !wasCreated && !wasDeleted {
+		return err
+	}
+	again, err := r.look(ctx, t.Topic)
+	if err != nil {
+		return err
+	}
+	if *t = *again; t.found == finished || t.found == occupied {
+		return nil
+	}
+	return r.prepare(ctx, t)
+}
+
+func (r *restore) prepareAsFound(ctx context.Context, t *target) (err error) {
 	if t.found == replaceable {
 		if err := r.clear(ctx, t); err != nil || t.found == occupied {
 			return err
 		}
 	}
-	has := t.existing
-	if t.found == begun {
-		err = r.close(ctx, t.Name, r.manifest.origin(t.Topic))
-	} else {
+	has, origin := t.existing, r.manifest.origin(t.Topic)
+	switch {
+	case t.found != begun:
 		has, err = r.create(ctx, t.Topic)
-	}
-	if t.found == absent && client.IsReason(err, "TOPIC_EXISTS") {
-		// A running application has created the topic since the plan was made.
-		again, err := r.look(ctx, t.Topic)
-		if err != nil {
-			return err
-		}
-		if *t = *again; t.found == finished || t.found == occupied {
-			return nil
-		}
-		return r.prepare(ctx, t)
+	case has.GetConfig()[settingBackup] != origin:
+		// It is closed already. A request that said so again could arrive late, and close it after another restore.
+		err = r.alter(ctx, topicOf(has), map[string]string{settingBackup: origin})
 	}
 	if err != nil {
 		return err
@@ -198,23 +207,30 @@ func (r *restore) create(ctx context.Context, t Topic) (*adminv1.Topic, error) {
 	return made.GetTopic(), nil
 }
 
-// close shuts applications out of a topic, and records the reason in mark.
-func (r *restore) close(ctx context.Context, name, mark string) error {
-	config := map[string]string{settingRestoring: "true", settingBackup: mark}
-	if _, err := ops.AlterTopic.Call(ctx, r.Admin, ops.AlterTopicInput{Name: name, Config: config}); err != nil {
-		return fmt.Errorf("close topic %s for applications: %w", name, err)
+// closeToReplace shuts applications out of a topic that is in the way.
+func (r *restore) closeToReplace(ctx context.Context, t Topic) error {
+	config := map[string]string{settingRestoring: "true", settingBackup: r.manifest.ID + replacedSuffix}
+	if err := r.alter(ctx, t, config); err != nil {
+		return fmt.Errorf("close topic %s for applications: %w", t.Name, err)
 	}
 	return nil
 }
 
 // open lets applications into a topic, and deletes the settings in more at the same time. A restored topic keeps its
 // origin, which tells a later restore that the topic is finished.
-func (r *restore) open(ctx context.Context, name string, more ...string) error {
-	request := ops.AlterTopicInput{Name: name, DeleteConfig: append(more, settingRestoring)}
-	if _, err := ops.AlterTopic.Call(ctx, r.Admin, request); err != nil {
-		return fmt.Errorf("open topic %s for applications: %w", name, err)
+func (r *restore) open(ctx context.Context, t Topic, more ...string) error {
+	if err := r.alter(ctx, t, nil, append(more, settingRestoring)...); err != nil {
+		return fmt.Errorf("open topic %s for applications: %w", t.Name, err)
 	}
 	return nil
+}
+
+// alter names the topic's id, so that a request which arrives late leaves the next topic of that name alone.
+func (r *restore) alter(ctx context.Context, t Topic, set map[string]string, deleted ...string) error {
+	_, err := r.Admin.Topics.AlterTopic(ctx, &adminv1.AlterTopicRequest{
+		Name: t.Name, TopicId: hex.EncodeToString(t.kafkaID[:]), Config: set, DeleteConfig: deleted,
+	})
+	return err
 }
 
 // topicOf converts a topic of the admin API. The result has the right number of partitions, but they are empty.

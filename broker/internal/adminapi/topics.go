@@ -143,6 +143,11 @@ func (s topicsService) AlterTopic(ctx context.Context, request *adminv1.AlterTop
 	if err != nil {
 		return nil, err
 	}
+	if meant := request.GetTopicId(); meant != "" && meant != t.ID.String() {
+		return nil, refusal.New(refusal.TopicNotFound, t.Name,
+			fmt.Sprintf("topic %s has the id %s, expected %q", t.Name, t.ID, meant),
+			"see `topics list` for the topics there are").Then(refusal.ListTopics)
+	}
 	if err := judgeDeleted(t.Name, request); err != nil {
 		return nil, err
 	}

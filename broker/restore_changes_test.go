@@ -191,3 +191,31 @@ func TestRestoreSetsAsideATopicThatWasCreatedAgainSinceItsPlan(t *testing.T) {
 	c.expectValues("orders", "0", "1", "2", "3")
 	c.expectValues(strings.TrimPrefix(got.Topics[0].SetAside, "/default/"), "second")
 }
+
+func TestRestoreCreatesATopicAgainThatWasDeletedSinceItsPlan(t *testing.T) {
+	t.Parallel()
+	store, m := savedOrders(t)
+	c := newTestCluster(t, 1)
+	origin := m.ID + " from topic " + m.Topics[0].ID
+	c.mustCreate(&adminv1.CreateTopicRequest{
+		Name: ordersName, Config: map[string]string{"restore.in.progress": "true", "restore.backup": origin},
+	})
+	deleteOnce := sync.OnceFunc(func() {
+		_, err := c.admin.Topics.DeleteTopic(c.context(), &adminv1.DeleteTopicRequest{Name: ordersName})
+		c.mustNot(err)
+	})
+	_, err := backup.Restore(c.context(), c.backupOptions(beforeListing{store, deleteOnce}), m, backup.What{})
+	c.mustNot(err)
+	c.expectValues("orders", "0", "1", "2", "3")
+}
+
+// beforeListing calls a function before the store is listed, which a restore does between its plan and its changes.
+type beforeListing struct {
+	backup.Store
+	do func()
+}
+
+func (s beforeListing) List(ctx context.Context, prefix string) ([]backup.Object, error) {
+	s.do()
+	return s.Store.List(ctx, prefix)
+}

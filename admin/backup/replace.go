@@ -53,12 +53,11 @@ func (r *restore) clear(ctx context.Context, t *target) error {
 	if err := r.closeToReplace(ctx, topicOf(t.existing)); err != nil {
 		return err
 	}
-	// The topic may have been changed since the plan was made.
-	described, err := r.Admin.Topics.DescribeTopic(ctx, &adminv1.DescribeTopicRequest{Name: t.Name})
+	closed, err := r.stillClosed(ctx, t.existing) // It may have got partitions since the plan was made.
 	if err != nil {
 		return err
 	}
-	old := topicOf(described.GetTopic())
+	old := topicOf(closed)
 	for i := range old.Partitions {
 		if old.Partitions[i].End, err = r.cluster.fence(ctx, old.partition(i)); err != nil {
 			return err

@@ -3,6 +3,7 @@ package backup
 import (
 	"context"
 	"encoding/hex"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -21,6 +22,9 @@ const (
 	settingBackup  = "restore.backup"
 	replacedSuffix = " replaces this topic"
 )
+
+// errChanged makes a restore look at a topic again.
+var errChanged = errors.New("the topic was opened or created again")
 
 // origin identifies a topic in a backup. It is trimmed because it is stored as a topic setting, and brokers trim those
 // values.
@@ -136,10 +140,10 @@ func lacksRecords(topic, id string, short []string) error {
 // prepare makes sure that the topic exists and is closed, unless an existing topic of the same name has to be kept.
 func (r *restore) prepare(ctx context.Context, t *target) error {
 	err := r.prepareAsFound(ctx, t)
-	// A running application may have created the topic since the plan was made, or deleted the one that was in the way.
+	// Since the plan was made, somebody may have created, deleted or opened the topic.
 	wasCreated := t.found == absent && client.IsReason(err, "TOPIC_EXISTS")
-	wasDeleted := t.found == replaceable && client.IsReason(err, "TOPIC_NOT_FOUND")
-	if !wasCreated && !wasDeleted {
+	wasDeleted := t.found != absent && client.IsReason(err, "TOPIC_NOT_FOUND")
+	if !wasCreated && !wasDeleted && !errors.Is(err, errChanged) {
 		return err
 	}
 	again, err := r.look(ctx, t.Topic)
@@ -158,13 +162,11 @@ func (r *restore) prepareAsFound(ctx context.Context, t *target) (err error) {
 			return err
 		}
 	}
-	has, origin := t.existing, r.manifest.origin(t.Topic)
-	switch {
-	case t.found != begun:
+	var has *adminv1.Topic
+	if t.found == begun {
+		has, err = r.takeOver(ctx, t)
+	} else {
 		has, err = r.create(ctx, t.Topic)
-	case has.GetConfig()[settingBackup] != origin:
-		// It is closed already. A request that said so again could arrive late, and close it after another restore.
-		err = r.alter(ctx, topicOf(has), map[string]string{settingBackup: origin})
 	}
 	if err != nil {
 		return err
@@ -177,6 +179,29 @@ func (r *restore) prepareAsFound(ctx context.Context, t *target) (err error) {
 			t.Name, len(made.Partitions), len(t.Partitions))
 	}
 	return nil
+}
+
+// takeOver goes on with a topic that an earlier restore has created. It does not close it again: that request could
+// arrive late, after another restore has opened the topic.
+func (r *restore) takeOver(ctx context.Context, t *target) (*adminv1.Topic, error) {
+	has, err := r.stillClosed(ctx, t.existing)
+	if origin := r.manifest.origin(t.Topic); err == nil && has.GetConfig()[settingBackup] != origin {
+		err = r.alter(ctx, topicOf(has), map[string]string{settingBackup: origin})
+	}
+	return has, err
+}
+
+// stillClosed returns the present state of a closed topic.
+func (r *restore) stillClosed(ctx context.Context, was *adminv1.Topic) (*adminv1.Topic, error) {
+	described, err := r.Admin.Topics.DescribeTopic(ctx, &adminv1.DescribeTopicRequest{Name: was.GetName()})
+	if err != nil {
+		return nil, err
+	}
+	is := described.GetTopic()
+	if is.GetTopicId() != was.GetTopicId() || is.GetConfig()[settingRestoring] != "true" {
+		return nil, errChanged
+	}
+	return is, nil
 }
 
 // create makes a closed topic. If the topic wants more replicas than there are brokers, it gets the rest when the

@@ -252,8 +252,8 @@ func (r *restore) open(ctx context.Context, t Topic, more ...string) error {
 
 // alter names the topic's id, so that a request which arrives late leaves the next topic of that name alone.
 func (r *restore) alter(ctx context.Context, t Topic, set map[string]string, deleted ...string) error {
-	_, err := r.Admin.Topics.AlterTopic(ctx, &adminv1.AlterTopicRequest{
-		Name: t.Name, TopicId: hex.EncodeToString(t.kafkaID[:]), Config: set, DeleteConfig: deleted,
+	_, err := ops.AlterTopic.Call(ctx, r.Admin, ops.AlterTopicInput{
+		Name: t.Name, TopicID: hex.EncodeToString(t.kafkaID[:]), Config: set, DeleteConfig: deleted,
 	})
 	return err
 }

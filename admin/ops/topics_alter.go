@@ -18,6 +18,8 @@ type AlterTopicInput struct {
 	Config       map[string]string
 	DeleteConfig []string
 	DryRun       bool
+	// TopicID, if set, is the id that the topic must still have.
+	TopicID string
 }
 
 // AlterTopic changes the settings of a topic.
@@ -34,7 +36,7 @@ named stay as they are. flush.policy is given when a topic is created, and stays
 	},
 	Send: func(ctx context.Context, c Cluster, in AlterTopicInput) (*adminv1.AlterTopicResponse, error) {
 		return c.Topics.AlterTopic(ctx, &adminv1.AlterTopicRequest{
-			Name: in.Name, Config: in.Config, DeleteConfig: in.DeleteConfig, DryRun: in.DryRun,
+			Name: in.Name, TopicId: in.TopicID, Config: in.Config, DeleteConfig: in.DeleteConfig, DryRun: in.DryRun,
 		})
 	},
 	Plan: planAlter,

@@ -31,7 +31,8 @@ type sender struct {
 func newSender(l *Load) *sender {
 	s := &sender{Load: l, holds: l.config.Holds}
 	l.schedule.origin, l.schedule.end = l.recorder.Now(), history.Never
-	s.openOffer()
+	// A second look at the clock would leave out the start of the curve, and so its last record.
+	s.openOfferAt(l.schedule.origin)
 	return s
 }
 
@@ -101,8 +102,11 @@ func (s *sender) sendNext() {
 	s.n++
 }
 
-// openOffer has records fall due from now on, at the rate that was set last, up to the next hold or the last record.
-func (s *sender) openOffer() {
+func (s *sender) openOffer() { s.openOfferAt(s.recorder.Now()) }
+
+// openOfferAt has records fall due from an instant on, at the rate that was set last, up to the next hold or the last
+// record.
+func (s *sender) openOfferAt(from int64) {
 	shapes, curve := s.shapes()
 	s.turns.reshape(shapes)
 	records := history.Never
@@ -112,7 +116,7 @@ func (s *sender) openOffer() {
 	if len(s.holds) > 0 && s.holds[0] >= s.n {
 		records = min(records, s.holds[0]-s.n)
 	}
-	offer := history.Offer{From: s.recorder.Now(), Curve: curve, Scale: s.turns.rate / curve.Peak()}
+	offer := history.Offer{From: from, Curve: curve, Scale: s.turns.rate / curve.Peak()}
 	s.offer, s.before = s.schedule.open(offer, records), s.n
 }
 

@@ -52,6 +52,9 @@ func TestACurveWithWeightsAndStoredBytesIsSentInFull(t *testing.T) {
 		if got := recorder.Progress(); got.Acked < stored || got.Delivered < stored {
 			t.Errorf("the load began with %+v of %d stored records", got, stored)
 		}
+		if offers, _ := l.Offers(); offers[0].From != offers[0].Origin {
+			t.Fatalf("the offer leaves out the first %d ns of its curve", offers[0].From-offers[0].Origin)
+		}
 		if err := l.WaitAcked(t.Context(), stored+125); err != nil {
 			t.Fatal(err)
 		}

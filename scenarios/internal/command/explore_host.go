@@ -140,5 +140,7 @@ func (h *exploreHost) Progress(line string, sofar explore.Result) error {
 			sofar.PairsTried, sofar.Pairs, text.Abridge(text.Line(line), progressMax))
 	}
 	state := explore.State{Result: sofar, Runner: runfile.Process{PID: os.Getpid(), Started: process.StartTime(os.Getpid())}}
-	return errors.Join(state.Save(h.runsDir), h.coverage.Save(explore.CoverageFile(h.runsDir, h.setup.Name())))
+	// The state is written last, since whoever sees a verdict in it takes the exploration for ended.
+	err := h.coverage.Save(explore.CoverageFile(h.runsDir, h.setup.Name()))
+	return errors.Join(err, state.Save(h.runsDir))
 }

@@ -3,6 +3,7 @@ package command
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -78,6 +79,29 @@ func TestExploringWhereNothingStartsIsNoPass(t *testing.T) {
 	}
 	if state, err := explore.LoadState(runs, r.ID); err != nil || state.Verdict != runfile.Environment {
 		t.Errorf("%+v, %v", state, err)
+	}
+}
+
+// Whoever reads a verdict may start the next exploration, or remove the directory.
+func TestThePairsOfAnExplorationAreSavedBeforeItsVerdictShows(t *testing.T) {
+	t.Parallel()
+	for range 100 {
+		runs := t.TempDir()
+		host := &exploreHost{common: &common{runsDir: runs}, setup: fakecluster.Setup{}, coverage: explore.NewCoverage()}
+		if err := os.Mkdir(filepath.Join(runs, explore.Folder), 0o755); err != nil {
+			t.Fatal(err)
+		}
+		saved := make(chan error, 1)
+		go func() { saved <- host.Progress("", explore.Result{ID: "x", Verdict: runfile.Pass}) }()
+		for len(saved) == 0 {
+			if _, err := os.Stat(explore.StateFile(runs, "x")); err == nil {
+				break
+			}
+		}
+		_, err := os.Stat(explore.CoverageFile(runs, host.setup.Name()))
+		if err := errors.Join(err, <-saved); err != nil {
+			t.Fatal(err)
+		}
 	}
 }
 

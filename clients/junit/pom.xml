@@ -2,7 +2,7 @@
   <modelVersion>4.0.0</modelVersion>
   <groupId>io.github.ister-mq</groupId>
   <artifactId>ister-junit</artifactId>
-  <version>0.5.0</version>
+  <version>0.6.0</version>
   <name>ister-junit</name>
   <description>A Kafka-compatible cluster for JUnit tests, whose brokers can be killed and cut off</description>
   <url>https://github.com/ister-mq/ister</url>

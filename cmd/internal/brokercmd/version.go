@@ -11,7 +11,7 @@ import (
 )
 
 // nextRelease is the release that follows the one in packaging/VERSION.
-const nextRelease = "0.6.0"
+const nextRelease = "0.7.0"
 
 // commit is linked in by the Makefile.
 var commit string

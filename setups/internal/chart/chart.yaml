@@ -8,9 +8,9 @@ metadata:
   labels:
     app.kubernetes.io/name: ister
     app.kubernetes.io/instance: "ister"
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: "ister-0.5.0"
+    helm.sh/chart: "ister-0.6.0"
 automountServiceAccountToken: false
 ---
 apiVersion: rbac.authorization.k8s.io/v1
@@ -21,9 +21,9 @@ metadata:
   labels:
     app.kubernetes.io/name: ister
     app.kubernetes.io/instance: "ister"
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: "ister-0.5.0"
+    helm.sh/chart: "ister-0.6.0"
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: ister-broker}
 subjects: [{kind: ServiceAccount, name: ister-broker, namespace: "apps"}]
 ---
@@ -35,9 +35,9 @@ metadata:
   labels:
     app.kubernetes.io/name: ister
     app.kubernetes.io/instance: "ister"
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: "ister-0.5.0"
+    helm.sh/chart: "ister-0.6.0"
 automountServiceAccountToken: false
 ---
 apiVersion: rbac.authorization.k8s.io/v1
@@ -48,9 +48,9 @@ metadata:
   labels:
     app.kubernetes.io/name: ister
     app.kubernetes.io/instance: "ister"
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: "ister-0.5.0"
+    helm.sh/chart: "ister-0.6.0"
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: ister-operator}
 subjects: [{kind: ServiceAccount, name: ister-operator, namespace: "apps"}]
 ---
@@ -63,9 +63,9 @@ metadata:
   labels:
     app.kubernetes.io/name: ister
     app.kubernetes.io/instance: "ister"
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: "ister-0.5.0"
+    helm.sh/chart: "ister-0.6.0"
 rules:
   - {apiGroups: [apps], resources: [statefulsets], resourceNames: [ister], verbs: [get]}
   - {apiGroups: [""], resources: [persistentvolumeclaims], verbs: [get, list, update]}
@@ -82,9 +82,9 @@ metadata:
   labels:
     app.kubernetes.io/name: ister
     app.kubernetes.io/instance: "ister"
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: "ister-0.5.0"
+    helm.sh/chart: "ister-0.6.0"
 rules:
   - {apiGroups: [apps], resources: [statefulsets], resourceNames: [ister], verbs: [get]}
   # A Role reaches only its own namespace. When that is deleted, the operator lets every broker go.
@@ -107,9 +107,9 @@ metadata:
   labels:
     app.kubernetes.io/name: ister
     app.kubernetes.io/instance: "ister"
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: "ister-0.5.0"
+    helm.sh/chart: "ister-0.6.0"
 rules:
   - {apiGroups: [""], resources: [nodes], verbs: [get]}
 ---
@@ -120,9 +120,9 @@ metadata:
   labels:
     app.kubernetes.io/name: ister
     app.kubernetes.io/instance: "ister"
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: "ister-0.5.0"
+    helm.sh/chart: "ister-0.6.0"
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: apps-ister-zones}
 subjects: [{kind: ServiceAccount, name: ister-broker, namespace: "apps"}]
 ---
@@ -134,9 +134,9 @@ metadata:
   labels:
     app.kubernetes.io/name: ister
     app.kubernetes.io/instance: "ister"
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: "ister-0.5.0"
+    helm.sh/chart: "ister-0.6.0"
     app.kubernetes.io/component: broker
   annotations:
     # The operator raises the volume claims to this size.
@@ -207,7 +207,7 @@ spec:
       initContainers:
         # Decides whether this broker forms the cluster or joins it, and gives it its rack and its join token.
         - name: before-start
-          image: "ister:0.5.0"
+          image: "ister:0.6.0"
           imagePullPolicy: IfNotPresent
           args:
             - operate
@@ -238,7 +238,7 @@ spec:
             - {name: api-access, mountPath: /var/run/secrets/kubernetes.io/serviceaccount, readOnly: true}
       containers:
         - name: broker
-          image: "ister:0.5.0"
+          image: "ister:0.6.0"
           imagePullPolicy: IfNotPresent
           args:
             - broker
@@ -345,9 +345,9 @@ metadata:
   labels:
     app.kubernetes.io/name: ister
     app.kubernetes.io/instance: "ister"
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: "ister-0.5.0"
+    helm.sh/chart: "ister-0.6.0"
 spec:
   maxUnavailable: 1
   unhealthyPodEvictionPolicy: AlwaysAllow
@@ -365,9 +365,9 @@ metadata:
   labels:
     app.kubernetes.io/name: ister
     app.kubernetes.io/instance: "ister"
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: "ister-0.5.0"
+    helm.sh/chart: "ister-0.6.0"
 spec:
   podSelector:
     matchLabels:
@@ -395,9 +395,9 @@ metadata:
   labels:
     app.kubernetes.io/name: ister
     app.kubernetes.io/instance: "ister"
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: "ister-0.5.0"
+    helm.sh/chart: "ister-0.6.0"
 spec:
   podSelector:
     matchLabels:
@@ -418,9 +418,9 @@ metadata:
   labels:
     app.kubernetes.io/name: ister
     app.kubernetes.io/instance: "ister"
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: "ister-0.5.0"
+    helm.sh/chart: "ister-0.6.0"
     app.kubernetes.io/component: operator
 spec:
   replicas: 1
@@ -451,7 +451,7 @@ spec:
       terminationGracePeriodSeconds: 60
       containers:
         - name: operator
-          image: "ister:0.5.0"
+          image: "ister:0.6.0"
           imagePullPolicy: IfNotPresent
           args:
             - operate
@@ -501,9 +501,9 @@ metadata:
   labels:
     app.kubernetes.io/name: ister
     app.kubernetes.io/instance: "ister"
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: "ister-0.5.0"
+    helm.sh/chart: "ister-0.6.0"
 spec:
   # The operator is reached while it ends, too.
   publishNotReadyAddresses: true
@@ -523,9 +523,9 @@ metadata:
   labels:
     app.kubernetes.io/name: ister
     app.kubernetes.io/instance: "ister"
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: "ister-0.5.0"
+    helm.sh/chart: "ister-0.6.0"
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -547,9 +547,9 @@ metadata:
   labels:
     app.kubernetes.io/name: ister
     app.kubernetes.io/instance: "ister"
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: "ister-0.5.0"
+    helm.sh/chart: "ister-0.6.0"
     app.kubernetes.io/component: broker
 spec:
   selector:

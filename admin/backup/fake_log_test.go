@@ -30,6 +30,8 @@ type fakeLog struct {
 	aroundProduce func(appendThem func() *kerr.Error) *kerr.Error
 	// requestSizes has the bytes of each produce request.
 	requestSizes []int
+	// deletions counts the requests that move the start.
+	deletions int
 }
 
 type abortedTransaction struct{ producer, first, marker int64 }
@@ -174,6 +176,7 @@ func (l *fakeLog) answer(request kmsg.Request) kmsg.Response {
 			Topic: r.Topics[0].Topic, Partitions: []kmsg.ListOffsetsResponseTopicPartition{{Offset: l.end()}},
 		}}
 	case *kmsg.DeleteRecordsRequest:
+		l.deletions++
 		l.start = r.Topics[0].Partitions[0].Offset
 		response.(*kmsg.DeleteRecordsResponse).Topics = []kmsg.DeleteRecordsResponseTopic{{
 			Topic: r.Topics[0].Topic, Partitions: []kmsg.DeleteRecordsResponseTopicPartition{{LowWatermark: l.start}},

@@ -120,6 +120,10 @@ func TestCommittedRecordsComeBackOnceAndAtTheirOffsets(t *testing.T) {
 			t.Errorf("got the offsets %d to %d, expected %d to %d",
 				target.start, target.end(), source.start, source.end())
 		}
+		// A deletion waits for the followers, so a log that begins at 0 gets none.
+		if want := int(min(source.start, 1)); target.deletions != want {
+			t.Errorf("got %d deletions for the start %d, expected %d", target.deletions, source.start, want)
+		}
 	})
 }
 

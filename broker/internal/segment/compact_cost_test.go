@@ -2,10 +2,12 @@ package segment
 
 import (
 	"bytes"
+	"fmt"
 	"io"
 	"runtime"
 	"testing"
 
+	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/record"
 )
 
@@ -26,6 +28,37 @@ func TestCompactionAllocatesLittleOfWhatItReads(t *testing.T) {
 	runtime.ReadMemStats(&after)
 	if allocated := int64(after.TotalAlloc - before.TotalAlloc); allocated > report.Read/8 {
 		t.Errorf("it read %d bytes and allocated %d", report.Read, allocated)
+	}
+}
+
+// Only the dirty segments are read a second time, for their keys.
+func TestCompactionReadsCleanSegmentsOnce(t *testing.T) {
+	cfg := testConfig(newMemory(t))
+	cfg.SegmentBytes = 1 << 10
+	l := mustOpen(t, cfg)
+	var sizes []int64 // by offset
+	bytesBelow := func(end model.Offset) (sum int64) {
+		for _, size := range sizes[:end] {
+			sum += size
+		}
+		return sum
+	}
+	for round := range 5 {
+		for i := range 10 {
+			key := fmt.Appendf(nil, "%d-%d", round, i)
+			batch := record.Build(record.BuildOptions{}, record.Rec{Key: key, Value: make([]byte, 300)})
+			sizes = append(sizes, int64(len(batch)))
+			mustAppend(t, l, batch, 0)
+		}
+		if err := l.Sync(); err != nil {
+			t.Fatal(err)
+		}
+		clean := bytesBelow(l.CleanTo())
+		report := mustCompact(t, l, everythingClean())
+		dirty := bytesBelow(report.To) - clean
+		if dirty == 0 || report.Read > clean+2*dirty {
+			t.Errorf("round %d: it read %d bytes of %d clean and %d dirty ones", round, report.Read, clean, dirty)
+		}
 	}
 }
 

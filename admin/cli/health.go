@@ -57,26 +57,27 @@ One broker alone, as a container's health check needs it, is asked by ister heal
 	return c
 }
 
-// sick is the refusal with which a cluster that is not healthy is told; nil for
-// one that is.
+// sick is the refusal for the gravest finding that does not pass; nil if all pass.
 func sick(r health.Report, failOn string) error {
-	out := &client.Refusal{Kind: adminv1.Refusal_PRECONDITION, Message: "the cluster is " + string(r.Status)}
-	switch {
-	case r.Status == health.Healthy, r.Status == health.Degraded && failOn == failOnError:
+	f, found := xslices.Find(r.Findings, func(f health.Finding) bool {
+		passes := f.Severity == health.Info || f.Severity == health.Warning && failOn == failOnError
+		return !passes
+	})
+	if !found {
 		return nil
-	case r.Status == health.NotKnown:
-		out.Kind, out.Message = adminv1.Refusal_UNAVAILABLE, "nothing bad was seen, and not everything could be read"
 	}
-	if f, ok := xslices.Find(r.Findings, func(f health.Finding) bool { return f.Severity != health.Info }); ok {
-		out.Reason, out.Subject, out.Advice = f.Code, f.Object, f.Remedy
-		out.Steps = xslices.Map(f.Steps, func(s health.Step) *adminv1.Step {
-			return &adminv1.Step{
-				Says: s.Says, Command: s.Command, Action: string(s.Action), Rack: s.Rack,
-				Condition: s.Condition, LosesData: s.LosesData,
-			}
-		})
-		out.Message += ": " + f.Message
+	out := &client.Refusal{Kind: adminv1.Refusal_PRECONDITION, Message: "the cluster is " + string(r.Status)}
+	if f.Severity == health.Unknown {
+		out.Kind, out.Message = adminv1.Refusal_UNAVAILABLE, "no error was seen, and not everything could be read"
 	}
+	out.Reason, out.Subject, out.Advice = f.Code, f.Object, f.Remedy
+	out.Steps = xslices.Map(f.Steps, func(s health.Step) *adminv1.Step {
+		return &adminv1.Step{
+			Says: s.Says, Command: s.Command, Action: string(s.Action), Rack: s.Rack,
+			Condition: s.Condition, LosesData: s.LosesData,
+		}
+	})
+	out.Message += ": " + f.Message
 	return out
 }
 

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/ister-mq/ister/broker/internal/membership"
+	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/operation"
 	"github.com/ister-mq/ister/broker/internal/refusal"
 )
@@ -41,7 +42,7 @@ func (t Timing) withDefaults() Timing {
 		}
 	}
 	set(&t.Heartbeat, 100*time.Millisecond)
-	set(&t.Lease, 1500*time.Millisecond)
+	set(&t.Lease, metadata.UsualLease)
 	set(&t.Tick, 100*time.Millisecond)
 	set(&t.Report, 500*time.Millisecond)
 	set(&t.Prefer, 30*time.Second)

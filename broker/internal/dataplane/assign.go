@@ -61,6 +61,9 @@ func (r *reconciler) assign(im *metadata.Image, state *metadata.Partition, epoch
 	if change.NewEpoch {
 		l.epochAt = now
 	}
+	if change.NewEpoch || change.Before != replica.RoleLeader {
+		l.replica.AwaitLeases(im.LongestLease, now)
+	}
 	var finished []waiter
 	switch {
 	case change.After != replica.RoleLeader:

@@ -68,10 +68,7 @@ func (l *local) mayCountAsStalled() bool {
 func (l *local) noteYielding() {
 	p := l.plane
 	self, _ := p.control.Self()
-	lease := p.followedFor() // no shorter than the usual lease
-	if n := p.control.Image().Nodes[self]; n != nil {
-		lease = max(lease, n.Lease)
-	}
+	lease := max(p.followedFor(), p.control.Image().LongestLease(self))
 	l.yieldsUntil.Store(new(time.Now().Add(proposeTimeout + lease)))
 }
 

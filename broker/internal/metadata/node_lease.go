@@ -13,6 +13,17 @@ func init() {
 	registerRecord(&LeaseChanged{}, "lease_changed")
 }
 
+// UsualLease is the length of a node's lease on fast links.
+const UsualLease = 1500 * time.Millisecond
+
+// LongestLease is the longest lease that a node may hold.
+func (im *Image) LongestLease(id model.NodeID) time.Duration {
+	if n := im.Nodes[id]; n != nil {
+		return max(UsualLease, n.Lease)
+	}
+	return UsualLease
+}
+
 // SetLease records how long a lease of a node may be, which every later controller has to wait out before it fences
 // that node for silence.
 type SetLease struct {

@@ -115,6 +115,13 @@ func (r *Replica) KnowsEpochs(nodes []model.NodeID, epochs map[model.NodeID]mode
 	return r.leader == nil || !slices.ContainsFunc(nodes, differs)
 }
 
+// AwaitLeases tells a replica that begins to lead an epoch how long the leases of the other nodes may last.
+func (r *Replica) AwaitLeases(leaseOf func(model.NodeID) time.Duration, now time.Time) {
+	if r.leader != nil {
+		r.leader.AwaitLeases(leaseOf, now)
+	}
+}
+
 // Excuse tells a leader of a time in which its own process did not run, which is no lag of its followers.
 func (r *Replica) Excuse(stall time.Duration, now time.Time) {
 	if r.leader != nil {

@@ -22,6 +22,7 @@
 //
 //	leader.go      Leader: progress of followers, high watermark
 //	isr.go         Leader: proposals to shrink and expand the ISR
+//	leases.go      members that may still hold a lease as an earlier leader
 //	slowest.go     Leader: the replica that commits wait for
 //	start.go       Leader: where the logs of followers begin
 //	nearest.go     which follower a consumer should read from

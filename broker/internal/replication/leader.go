@@ -65,6 +65,7 @@ type follower struct {
 	askedEnd      model.Offset // the leader's log end at askedAt
 	start         model.Offset
 	keepsOwnStart bool
+	leasedUntil   time.Time // see AwaitLeases; zero once it has asked
 }
 
 // NewLeader begins a leader epoch on a log that ends at logEnd, of which counted
@@ -178,7 +179,7 @@ func (l *Leader) KnownEpoch(node model.NodeID) model.NodeEpoch {
 func (l *Leader) Tick(now time.Time) bool { return l.advance(now) }
 
 func (l *Leader) keepsUp(f *follower, now time.Time) bool {
-	return f.epoch != 0 && f.end >= l.logEnd || now.Sub(f.caughtUpAt) <= l.lagMax
+	return f.epoch != 0 && f.end >= l.logEnd || now.Sub(f.caughtUpAt) <= l.lagMax || now.Before(f.leasedUntil)
 }
 
 func (l *Leader) eligible(id model.NodeID, f *follower) bool {

@@ -52,7 +52,8 @@ func (l *local) mayBeDropped() bool {
 	state := l.assigned
 	isMoved := model.HasNode(state.Removing, state.Leader) &&
 		!slices.ContainsFunc(state.Adding, func(id model.NodeID) bool { return !l.replica.MayBeInSync(id) })
-	return isMoved || l.mayCountAsStalled() || l.plane.confirmations.isLeaving.Load()
+	isNew := model.HasNode(state.Adding, state.Leader) // Its move may be cancelled.
+	return isMoved || isNew || l.mayCountAsStalled() || l.plane.confirmations.isLeaving.Load()
 }
 
 // mayCountAsStalled reports that the controller has a report of this leader's stall, or may get one. Under mu.

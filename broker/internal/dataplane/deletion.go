@@ -104,7 +104,7 @@ func (l *local) advanceDeletion(mayNote bool) (waits bool, note *metadata.LogSta
 		return false, nil
 	}
 	// Followers in the ISR are waited for also when the metadata has the start, since consumers may read from them.
-	isPatient := lag.inSync && time.Since(l.deletion.since) < p.cfg.LagMax
+	isPatient := lag.inSync && (time.Since(l.deletion.since) < p.cfg.LagMax || l.replica.IsLeaseAwaited(time.Now()))
 	switch {
 	case isPatient:
 		waits = true

@@ -219,6 +219,7 @@ func (l *local) tierFacts() *tierFacts {
 		return f
 	}
 	f.Writer, f.HasLease = writer, l.plane.control.LeaseValid()
+	f.IsLeaseAwaited = l.replica.IsLeaseAwaited(time.Now())
 	return f
 }
 

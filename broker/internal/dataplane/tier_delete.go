@@ -11,6 +11,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/telemetry"
 	"github.com/ister-mq/ister/broker/internal/tier"
 	"github.com/ister-mq/ister/broker/internal/tiering"
+	"github.com/ister-mq/ister/internal/leaf/sleep"
 )
 
 // All records that tiering deletes are deleted here: on the disk, in objects, and for clients by raising a head. A test
@@ -84,8 +85,29 @@ func (l *local) raiseHead(ctx context.Context, w metadata.HeadWriter, to model.O
 	return nil
 }
 
+// leasePoll is the time between two looks at the leases that a deletion waits for.
+const leasePoll = 10 * time.Millisecond
+
+// awaitLeases returns when no earlier leader can give clients an old start any more.
+func (l *local) awaitLeases(ctx context.Context) error {
+	for {
+		l.mu.Lock()
+		isAwaited := l.serving(model.NoEpoch) == nil && l.replica.IsLeaseAwaited(time.Now())
+		l.mu.Unlock()
+		if !isAwaited {
+			return nil
+		}
+		if err := sleep.For(ctx, leasePoll); err != nil {
+			return err
+		}
+	}
+}
+
 // deleteTiered is raiseHead for a command to the leader in an epoch.
 func (l *local) deleteTiered(ctx context.Context, epoch model.LeaderEpoch, before model.Offset) error {
+	if err := l.awaitLeases(ctx); err != nil {
+		return err
+	}
 	l.mu.Lock()
 	f := l.tierFacts()
 	if f == nil || f.Role != tiering.Leads || f.Writer.LeaderEpoch != epoch {

@@ -122,6 +122,11 @@ func (r *Replica) AwaitLeases(leaseOf func(model.NodeID) time.Duration, now time
 	}
 }
 
+// IsLeaseAwaited reports that this replica leads, and an earlier leader may still answer by its lease.
+func (r *Replica) IsLeaseAwaited(now time.Time) bool {
+	return r.leader != nil && r.leader.IsLeaseAwaited(now)
+}
+
 // Excuse tells a leader of a time in which its own process did not run, which is no lag of its followers.
 func (r *Replica) Excuse(stall time.Duration, now time.Time) {
 	if r.leader != nil {

@@ -254,7 +254,7 @@ func (r *Replica) assignment(epochs map[model.NodeID]model.NodeEpoch) replicatio
 		}
 	}
 	return replication.Assignment{
-		Replicas: p.Replicas, ISR: p.ISR, Suspects: suspects, Broken: broken, Stalled: stalled,
+		Replicas: p.Replicas, Adding: p.Adding, ISR: p.ISR, Suspects: suspects, Broken: broken, Stalled: stalled,
 		LeaderEpoch: p.LeaderEpoch, PartitionEpoch: p.PartitionEpoch,
 		MinISR: max(1, min(r.cfg.MinISR, len(p.Replicas)-len(p.Adding))), Eligible: epochs,
 	}

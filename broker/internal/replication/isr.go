@@ -133,7 +133,7 @@ func (l *Leader) wanted(id model.NodeID, member bool, now time.Time) (model.Node
 		// The controller kept it at its current epoch; it may not have asked yet.
 		return max(current, f.epoch), true
 	}
-	if f.start < l.start && !f.keepsOwnStart {
+	if f.start < l.start && !f.keepsOwnStart || l.joinsAfterLeases(id, now) {
 		return 0, false
 	}
 	return f.epoch, f.epoch == current && f.end >= l.watermark && (f.end >= l.epochStart || PlantISRBelowEpochStart)

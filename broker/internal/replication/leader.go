@@ -13,6 +13,7 @@ import (
 // know of the nodes.
 type Assignment struct {
 	Replicas []model.NodeID // those being added included
+	Adding   []model.NodeID
 	ISR      []model.NodeID
 	// Suspects are members of the ISR whose logs may lack committed records. The high
 	// watermark waits for them like for the others, but they do not count towards min

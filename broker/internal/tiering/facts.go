@@ -30,6 +30,8 @@ type Facts struct {
 	// The fields below are set unless the role is Follows.
 	Writer   metadata.HeadWriter
 	HasLease bool
+	// IsLeaseAwaited reports that an earlier leader may still give clients the start that it knows.
+	IsLeaseAwaited bool
 	// IsShort reports that the log does not go on where the head ends. It is set only if the role is Waits.
 	IsShort   bool
 	Followers []Follower

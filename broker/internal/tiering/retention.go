@@ -71,7 +71,8 @@ func (r *Replica) nextStep(f *Facts) Action {
 	if r.round.step < repaired && isUsable && r.Repairable(f.Head) != nil {
 		return Repair{f.Place}
 	}
-	if r.round.step == raised || f.Role != Leads || !f.HasLease || f.Settings.IsRestoring || f.isUnsure() {
+	leadsAlone := f.Role == Leads && f.HasLease && !f.IsLeaseAwaited
+	if r.round.step == raised || !leadsAlone || f.Settings.IsRestoring || f.isUnsure() {
 		return nil
 	}
 	if r.round.step < expired && isUsable && f.hasRecords() {

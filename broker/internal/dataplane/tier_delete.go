@@ -110,7 +110,7 @@ func (l *local) deleteTiered(ctx context.Context, epoch model.LeaderEpoch, befor
 	}
 	l.mu.Lock()
 	f := l.tierFacts()
-	if f == nil || f.Role != tiering.Leads || f.Writer.LeaderEpoch != epoch {
+	if f == nil || f.Role != tiering.Leads || f.Writer.LeaderEpoch != epoch || f.IsLeaseAwaited {
 		l.mu.Unlock()
 		return errNotLeading(l.id)
 	}

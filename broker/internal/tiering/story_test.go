@@ -139,7 +139,7 @@ func (s *story) set(arg datadriven.CmdArg) {
 	}
 	flags := map[string]*bool{
 		"lease": &f.HasLease, "short": &f.IsShort, "changing": &f.IsChanging, "paused": &f.Settings.IsPaused,
-		"restoring": &f.Settings.IsRestoring, "controller": &s.purges.IsController,
+		"restoring": &f.Settings.IsRestoring, "controller": &s.purges.IsController, "awaited": &f.IsLeaseAwaited,
 	}
 	bounds := map[string][2]*int64{ // (MS,BYTES)
 		"retention": {&f.Settings.Retention.Ms, &f.Settings.Retention.Bytes},

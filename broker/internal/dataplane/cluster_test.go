@@ -87,10 +87,11 @@ type testNode struct {
 }
 
 func (m *testNode) Image() *metadata.Image {
+	newest := m.q.image() // Read later, it could have a change from after the freeze.
 	if im := m.frozen.Load(); im != nil {
 		return im
 	}
-	return m.q.image()
+	return newest
 }
 func (m *testNode) OnImage(f func(old, new *metadata.Image)) {
 	m.q.mu.Lock()

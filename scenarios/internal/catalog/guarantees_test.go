@@ -62,7 +62,7 @@ var bounds = []bound{
 	},
 	{
 		words: "its lease of %s ms", test: "TestSilentNodeIsFencedWhenItsLeaseIsOut",
-		file: "broker/internal/controlplane/types.go", code: "set(&t.Lease, %s*time.Millisecond)",
+		file: "broker/internal/metadata/node_lease.go", code: "const UsualLease = %s * time.Millisecond",
 	},
 	{
 		words: "and %s heartbeats", test: "TestSilentNodeIsFencedWhenItsLeaseIsOut",

@@ -30,9 +30,7 @@ var outdatingWork = map[string]func(*testing.T, *cluster, model.Partition) error
 			Moves: []*metadata.Move{move},
 		}).(*metadata.OperationResult)
 		c.must(&metadata.AdvanceMove{Operation: op.ID, Partition: id, To: metadata.MoveAdding})
-		for end := time.Now().Add(time.Minute); !model.HasNode(c.image().Partition(id).ISR, 4) && time.Now().Before(end); {
-			time.Sleep(10 * time.Millisecond) // virtual time
-		}
+		eventually(c.t, "node 4 is in sync", func() bool { return model.HasNode(c.image().Partition(id).ISR, 4) })
 		c.must(&metadata.AdvanceMove{Operation: op.ID, Partition: id, To: metadata.MoveSwitched})
 		return nil
 	},

@@ -226,7 +226,7 @@ func (s *Server) startRun(ctx context.Context, id string, command []string, usag
 		text := strings.TrimPrefix(strings.TrimSpace(said.String()), "Error: ")
 		return &failure{Code: codeRunnerEnded, Message: abridgeTo(text, 600), Got: fmt.Sprintf("the runner ended (%v) before it made a run", err), Expected: "arguments that it takes", Fix: usage}
 	case <-deadline.C:
-		return &failure{Code: codeTimeout, Message: "the runner has been started, but has not made its run yet", Got: "no run " + id, Expected: "a run within " + startMax.String(), Advice: "do not start another one: look for it", Fix: &fix{Tool: "scenario_status", Args: map[string]any{}, Why: "lists the runs"}}
+		return &failure{Code: codeTimeout, Message: "the runner has been started, but has not made its run yet", Got: "no run " + id, Expected: "a run within " + startMax.String(), Advice: "do not start another one: look for it. The first use of the Java or Rust client compiles it, which can take a minute", Fix: &fix{Tool: "scenario_status", Args: map[string]any{}, Why: "lists the runs"}}
 	case <-ctx.Done():
 		return ctx.Err()
 	}

@@ -138,18 +138,20 @@ func (c *common) explore(cmd *cobra.Command, f *exploreFlags) error {
 	_, isKafka := setup.(setups.Foreign)
 	space, err := explore.NewSpace(explore.Target{
 		Setup: f.setup, IsKafka: isKafka, IsOwn: slices.Contains(ownSetups, f.setup), CanUpgrade: f.upgrade != "",
-		Clients: driver.Available(ctx)[1:], Can: host.can,
+		Can: host.can,
 	})
 	if err != nil {
 		return &usageError{fmt.Errorf("setup %s cannot be explored: %w", f.setup, err), ""}
 	}
 	f.seed = cmp.Or(f.seed, 1+rand.Int64N(1_000_000))
-	if err := host.begin(); err != nil {
+	if err := host.begin(space); err != nil {
 		return environment(err)
 	}
 	if f.supervisor {
 		announce("", f.id)
 	}
+	// This may run a compiler, so it comes after the announcement, for which the starter waits.
+	space.Clients = driver.Available(ctx)[1:]
 	fold(host.out, "", fmt.Sprintf("%s: seed %d, setup %s, budget %s, clients %s", f.id, f.seed, f.setup, f.budget,
 		strings.Join(append([]string{"franz-go"}, space.Clients...), ", ")), "")
 	for _, name := range slices.Sorted(maps.Keys(space.LeftOut)) {

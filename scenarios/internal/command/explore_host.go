@@ -48,7 +48,7 @@ func (h *exploreHost) can(file []byte) error {
 }
 
 // begin takes a name for the exploration, and reads the pairs that earlier ones have tried.
-func (h *exploreHost) begin() (err error) {
+func (h *exploreHost) begin(space *explore.Space) (err error) {
 	if err := os.MkdirAll(filepath.Join(h.runsDir, explore.Folder), 0o755); err != nil {
 		return fmt.Errorf("make the runs directory: %w; %s", err, run.RunsDirHint)
 	}
@@ -64,7 +64,7 @@ func (h *exploreHost) begin() (err error) {
 		switch {
 		case err == nil:
 			// Whoever is told the name may read the state at once.
-			begun := explore.Result{ID: h.flags.id, Setup: h.setup.Name(), Seed: h.flags.seed, Verdict: runfile.Running}
+			begun := space.Begun(h.flags.id, h.flags.seed, h.coverage)
 			return errors.Join(file.Close(), h.Progress("", begun))
 		case !errors.Is(err, fs.ErrExist):
 			return fmt.Errorf("%w; %s", err, run.RunsDirHint)

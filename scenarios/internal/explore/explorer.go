@@ -75,19 +75,23 @@ type explorer struct {
 	err       error         // ends the exploration
 }
 
+// Begun is the result of an exploration before its first run.
+func (s *Space) Begun(id string, seed int64, coverage *Coverage) Result {
+	tried := coverage.count(s.pairs)
+	return Result{
+		ID: id, Setup: s.Setup, Seed: seed, Verdict: runfile.Running, LeftOut: s.LeftOut,
+		Pairs: len(s.pairs), PairsBefore: tried, PairsTried: tried,
+		Findings: []Finding{}, Undecided: []Undecided{}, Leftovers: []string{},
+	}
+}
+
 // Explore draws and runs plans until the budget is spent or ctx ends.
 func Explore(ctx context.Context, space *Space, coverage *Coverage, host Host, options Options) Result {
 	e := &explorer{
 		Space: space, options: options, host: host, began: time.Now(), coverage: coverage,
 		rng: rand.New(rand.NewPCG(uint64(options.Seed), 4)),
 	}
-	e.result = Result{
-		ID: options.ID, Setup: space.Setup, Seed: options.Seed, Verdict: runfile.Running, LeftOut: space.LeftOut,
-		Pairs: len(space.pairs), PairsBefore: coverage.count(space.pairs), Undecided: []Undecided{}, Leftovers: []string{},
-	}
-	e.mu.Lock()
-	e.tell("")
-	e.mu.Unlock()
+	e.result = space.Begun(options.ID, options.Seed, coverage)
 	var workers sync.WaitGroup
 	for range options.Parallel {
 		workers.Go(func() {

@@ -23,7 +23,7 @@ type Target struct {
 	IsOwn bool
 	// CanUpgrade says that there is a second build.
 	CanUpgrade bool
-	// Clients are those that are installed, beside the runner's own.
+	// Clients are those that are installed, beside the runner's own. They may be set until the first draw.
 	Clients []string
 	// Can is nil if the setup has what the steps of a file need.
 	Can func(file []byte) error
